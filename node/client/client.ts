@@ -306,7 +306,7 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   }
 
   queues(): Promise<QueueSummary[]> {
-    return this.ask('GET /v1/queues')
+    return this.ask('GET /v1/queues', {})
   }
 
   async mesh(options: { timeoutMs?: number } = {}): Promise<MeshPeer[]> {

@@ -318,8 +318,8 @@ class RunningPeer implements Peer {
     )
   }
 
-  async queues(): Promise<QueueSummary[]> {
-    return this.#running.queues.list(this.#running.placement.known())
+  async queues(isWanted?: (name: string) => boolean): Promise<QueueSummary[]> {
+    return this.#running.queues.list(this.#running.placement.known(), isWanted)
   }
 
   /**

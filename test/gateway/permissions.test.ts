@@ -7,7 +7,7 @@ import { api, sockets } from '../../node/gateway/http/api/api.ts'
 import type { Definition } from '../../node/gateway/http/api/definition.ts'
 import { packOutgoing } from '../../node/gateway/http/frame.ts'
 import { startGateway } from '../../node/gateway/http/server.ts'
-import { definitionsOf } from '../../node/index.ts'
+import { applyDefinitions, definitionsOf, limits } from '../../node/index.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 
@@ -149,7 +149,9 @@ test('looking at what does not exist creates nothing, and options do not get aro
   await peer.users.setRights('shop', 'shop', { read: '^(orders|news|a/#)$', write: '^(orders|router)$' })
   await peer.queue('unopened').send(1)
   const before = await stateOf(peer)
-  await ask('viewer', 'POST /v1/queue/stats', { queue: 'unopened', options: { fifo: true } })
+  // If the peer has opened the queue by now, the refusal is a conflict.
+  const asFifo = await ask('viewer', 'POST /v1/queue/stats', { queue: 'unopened', options: { fifo: true } })
+  assert.match(asFifo.text, /is refused|GroupConflict/)
   const browsed = await ask('viewer', 'POST /v1/queue/browse', { queue: orders, options: {}, max: 0 })
   assert.is(browsed.text, '{"records":[]}')
   const absent = 'vhost-shop.absent'
@@ -182,6 +184,17 @@ test('looking at what does not exist creates nothing, and options do not get aro
     assert.is((await ask('shop', `POST /v1/${route}`, input)).status, 403, JSON.stringify(input))
   assert.equal(await stateOf(peer), before)
   assert.equal((await peer.log(events).status()).groups, [])
+})
+
+test('a queue beyond the limit of the list is found by its name, and by the users of its namespace', async (tools) => {
+  const { peer, ask } = await shopOf(tools)
+  await applyDefinitions({
+    peer,
+    definitions: { queues: Array.from({ length: limits.groupsListedMax }, (_, at) => ({ name: `a${at}` })) },
+  })
+  assert.not.match((await ask('token', 'GET /v1/queues')).text, orders)
+  assert.match((await ask('token', 'GET /v1/queues', { name: orders })).text, orders)
+  assert.match((await ask('shop', 'GET /v1/queues')).text, orders)
 })
 
 test('each WebSocket checks its first message and its records, and ends with the permission', async (tools) => {

@@ -72,12 +72,6 @@ export class Caller implements Permit {
       throw this.#refusal(`it needs the permission ${permission} on ${quoted(name)} in ${quoted(namespace)}`)
   }
 
-  /** Whether the caller has any permission on the stored name. */
-  uses(stored: string): boolean {
-    const may = (right: Right) => this.account?.may(right, namespaceOf(stored), nameOf(stored))
-    return this.has('administrator') || (['configure', 'write', 'read'] as const).some(may)
-  }
-
   requireReadingAll(given: unknown): void {
     const namespace = this.#text(given)
     if (!/^\^?\.[*+]\$?$/.test(this.account?.readPattern(namespace) ?? '.*'))
@@ -113,8 +107,13 @@ export class Caller implements Permit {
     return id && this.#user?.broker.logNameOf(id)
   }
 
-  hasQueue(stored: unknown): boolean {
-    return this.#user?.broker.catalog.has(stored as TopicName) === true
+  /** A queue that was only sent to does not count for a mere viewer, because opening it decides whether it is FIFO. */
+  hasQueue(given: unknown): boolean {
+    if (this.#user === undefined) return true
+    const [{ account, broker }, stored] = [this.#user, this.#text(given) as TopicName]
+    if (!broker.catalog.has(stored)) return false
+    const may = (right: Right) => account.may(right, namespaceOf(stored), nameOf(stored))
+    return may('read') || may('write') || broker.catalog.isSettled(stored) || broker.engines.logs.has(stored)
   }
 
   /** The length is limited, because matching a pattern takes time for each character. */

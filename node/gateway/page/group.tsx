@@ -14,7 +14,7 @@ import { Table } from './table.tsx'
 import { allOf, duration, exactDuration, rate } from './text.ts'
 
 export function Group({ topic, name }: { topic: string; name: string }) {
-  const groups = useGroups()
+  const groups = useGroups(topic)
   const group = groups?.find((each) => each.topic === topic && each.name === name)
   const history = useHistory(`group/${topic}/${name}`)
   const published = useHistory(`topic/${topic}`)?.values.published

@@ -178,7 +178,7 @@ function Charts({ backlogs }: { backlogs: Backlog[] | undefined }) {
           ]}
         />
       </div>
-      <Empty>The lines cover the topics and queues that this peer stores.</Empty>
+      <Empty>The lines cover what this peer stores, up to 1,000 queues.</Empty>
     </>
   )
 }

@@ -11,7 +11,7 @@ import { isReadOnly } from './me.ts'
 import { Empty, Failure, Loading, Named, NoMessages } from './parts.tsx'
 import { deadLetterRouting } from './queue-rules.tsx'
 import { type ListedRecord, Records, reasonColumn, shownOf } from './records.tsx'
-import { changes, useQueues } from './state.ts'
+import { changes, useQueue, useQueues } from './state.ts'
 import type { Column } from './table.tsx'
 import { allOf, many, messageOf, when } from './text.ts'
 
@@ -80,10 +80,9 @@ export function Move({ queue }: { queue: QueueSummary }) {
 }
 
 export function DeadLetters({ queue, rules }: { queue: QueueSummary; rules: Rules }) {
-  const queues = useQueues()
   const { deadLetter } = queue.settings
   const { dead } = queue
-  const letters = queues?.find(({ name }) => name === deadLetter) ?? {
+  const letters = useQueue(deadLetter)?.[0] ?? {
     name: deadLetter,
     settings: { type: 'shared' as const, quorum: false },
   }

@@ -12,13 +12,13 @@ import { Empty, Loading, Named, NamedTitle, Tabs } from './parts.tsx'
 import { Browse, DeadLetters, Move, Purge, refOf } from './queue-records.tsx'
 import { QueueRules } from './queue-rules.tsx'
 import { QueueSettings } from './queue-settings.tsx'
-import { useInventory, usePolled, useQueues } from './state.ts'
+import { useInventory, usePolled, useQueue } from './state.ts'
 import { count, rate } from './text.ts'
 import { Delete } from './topic-settings.tsx'
 
 export function Queue({ name }: { name: string }) {
-  const queues = useQueues()
-  const queue = queues?.find((each) => each.name === name)
+  const queues = useQueue(name)
+  const queue = queues?.[0]
   return (
     <>
       <NamedTitle list="Queues" name={name}>

@@ -66,7 +66,10 @@ export function refresh(): void {
 export const useStatus = () => usePolled<PeerStatus>('/v1/status')
 export const useInventory = () => usePolled<ClusterInventory>('/v1/inventory', 4_000)
 export const useQueues = () => usePolled<QueueSummary[]>('/v1/queues')
-export const useGroups = () => usePolled<GroupSummary[]>('/v1/groups')
+/** The lists of all queues and groups are cut off at a limit, so a view of one object must ask by name. */
+export const useQueue = (name: string) => usePolled<QueueSummary[]>(`/v1/queues?${new URLSearchParams({ name })}`)
+export const useGroups = (topic?: string) =>
+  usePolled<GroupSummary[]>(topic === undefined ? '/v1/groups' : `/v1/groups?${new URLSearchParams({ topic })}`)
 export const useExchanges = () => usePolled<ExchangeSummary[]>('/v1/exchanges')
 export const useLogs = () => usePolled<LogsJson>('/v1/logs/status', 4_000)
 

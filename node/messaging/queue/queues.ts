@@ -199,14 +199,14 @@ export class Queues {
    * Lists the queues in the cluster, including queues that were declared but never opened. `known` holds the names of
    * all topics that this peer knows about.
    */
-  async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
+  async list(known: ReadonlySet<TopicName>, isWanted = (_name: string): boolean => true): Promise<QueueSummary[]> {
     const { groups } = this.#options
     const { logs } = this.engines
     const { opened = [], others = [] } = Object.groupBy(this.rules.catalog.names(), (name) =>
       known.has(controlOf(name, queueGroup)) || this.#open.has(name) || logs.has(name) ? 'opened' : 'others',
     )
     const declared = new Set([...this.rules.catalog.declared(), ...others].filter((name) => !this.rules.isOpened(name)))
-    const names = [...new Set([...opened, ...declared])].sort()
+    const names = [...new Set([...opened, ...declared])].filter(isWanted).sort()
     const deadOf = async (text: string) => {
       const name = parseTopic(text)
       if (logs.has(name)) return (await logs.open(name)?.counts(limits.queueCountMs))?.records

@@ -14,7 +14,7 @@ import type { Failure } from '../failures.ts'
 import type { QueueRecordJson } from '../record-json.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
-import { all, isEmpty, onAny, onQueue, seenBy, sendsTo } from './need.ts'
+import { all, isEmpty, onAny, onQueue, sendsTo } from './need.ts'
 
 const options = given<Omit<QueueOptions, 'codec'>>()
 const queueRef = z.strictObject({ queue: z.string(), options })
@@ -72,9 +72,9 @@ export interface BrowsedJson {
 
 export const queueApi = {
   'GET /v1/queues': {
-    summary: 'Lists all known queues without opening them.',
+    summary: 'Lists the first 1,000 queues, or the queue `name`, without opening them. `/v1/inventory` has all queues.',
     needs: 'login',
-    shows: seenBy('name'),
+    query: z.object({ name: z.string().optional() }),
     answers: answer<QueueSummary[]>('QueueSummary[]'),
   },
   'POST /v1/queue/receive': {

@@ -1,6 +1,7 @@
 /** Handles the routes for queues. */
-import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { FastifyReply } from 'fastify'
 import { limits } from '../../../base/limits.ts'
+import { namespaceOf } from '../../../base/wire/namespace.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Served } from '../../served.ts'
 import type { queueApi } from '../api/queue.ts'
@@ -17,14 +18,9 @@ const partRecords = 100
 
 export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeof queueApi> {
   const queueOf = ({ queue, options }: Body<'POST /v1/queue/stats'>) => broker.queue(queue, options)
-  // The first request for a queue decides whether it is a FIFO queue, which takes more than the right to see it.
-  const seenQueueOf = async (body: Body<'POST /v1/queue/stats'>, { apiCaller }: FastifyRequest) => {
-    if (!apiCaller.uses(body.queue) && !(await broker.peer.queues()).some(({ name }) => name === body.queue))
-      apiCaller.require('read', body.queue)
-    return queueOf(body)
-  }
   return {
-    'GET /v1/queues': () => broker.peer.queues(),
+    'GET /v1/queues': ({ query, request: { apiCaller } }) =>
+      broker.queues((name) => name === (query.name ?? name) && apiCaller.sees(namespaceOf(name))),
     'POST /v1/queue/receive': async ({ query, body, request, reply }) => {
       const { max, waitMs, runs, where } = body
       const connection = served.connectionOf(request.raw, request.apiCaller.account?.name)
@@ -63,14 +59,9 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       else if (act === 'extend') await record.extend(ms ?? Number.NaN)
       else await record[act]()
     },
-    'POST /v1/queue/browse': async ({ body, request }) => {
+    'POST /v1/queue/browse': async ({ body }) => {
       const { max, offset, where } = body
-      const found = await (await seenQueueOf(body, request)).browsePart({
-        max,
-        offset,
-        where,
-        bytesMax: limits.apiAnswerBytes,
-      })
+      const found = await queueOf(body).browsePart({ max, offset, where, bytesMax: limits.apiAnswerBytes })
       const shown = found.slice(0, countFitting(found))
       const last = shown.at(-1)
       const mayBeMore = shown.length < found.length || shown.length >= max
@@ -82,14 +73,14 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     'POST /v1/queue/purge': async ({ body }) => ({
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }),
     }),
-    'POST /v1/queue/configure': async ({ body, request }) => (await seenQueueOf(body, request)).configure(body.change),
+    'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
     'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
     'POST /v1/queue/mark': async ({ body }) => {
       broker.onSent(parseTopic(body.queue))
       return {}
     },
-    'POST /v1/queue/stats': async ({ body, request }) => (await seenQueueOf(body, request)).stats(),
+    'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
       broker.queue(queue, options).send(valueBytes(value, encoding), how),
     'POST /v1/queue/move': async ({ body }) => ({ count: await move(broker, body) }),
@@ -126,7 +117,7 @@ function receivedJsonOf(record: BrokerRecord): QueueRecordJson {
 async function move(broker: ApiBroker, { queue, options, to, max }: Body<'POST /v1/queue/move'>): Promise<number> {
   if (to === queue) throw badRequest('a queue cannot be moved to itself')
   const from = broker.queue(queue, options)
-  const settings = (await broker.peer.queues()).find(({ name }) => name === to)?.settings
+  const settings = (await broker.queues((name) => name === to))[0]?.settings
   const isFifo = settings?.type === 'key-shared'
   const target = broker.queue(to, { fifo: isFifo, quorum: settings?.quorum ?? false })
   const resend = async (record: BrokerRecord) => {
