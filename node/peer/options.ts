@@ -129,7 +129,13 @@ export interface PeerOptions {
 /** The validated options, with defaults applied. Each invite in `join` has been replaced by its addresses. */
 export interface CheckedOptions
   extends Credentials,
-    Required<Omit<PeerOptions, 'mesh' | 'open' | 'name' | 'zone' | 'neverAlone' | 'minFreeBytes' | 'maxMemoryBytes'>> {
+    Required<
+      Omit<
+        PeerOptions,
+        'mesh' | 'open' | 'name' | 'zone' | 'neverAlone' | 'minFreeBytes' | 'maxMemoryBytes' | 'logEvents'
+      >
+    > {
+  logEvents?: boolean | undefined
   minFreeBytes?: number | undefined
   maxMemoryBytes?: number | undefined
   neverAlone?: boolean | undefined
