@@ -218,7 +218,7 @@ export class ClientConnection implements OpenConnection {
    * total, pass a negative number.
    */
   hold(bytes: number): void {
-    if (bytes > 0 && this.#parts.broker.pressure.shortage === 'memory') this.#block()
+    if (bytes > 0 && this.#parts.broker.pressure.shortage === 'memory') void this.#block()
     if (bytes > 0) this.#throttle.isPublishing = true
     this.#heldBytes += bytes
     this.budget.hold(bytes)
