@@ -33,6 +33,7 @@ public class Rolling {
     final Set<Integer> values = ConcurrentHashMap.newKeySet();
     final AtomicInteger sent = new AtomicInteger();
     final List<Member> members = new ArrayList<>();
+    volatile boolean isOver;
 
     Group(Admin admin, Class<?> assignor) {
       this.admin = admin;
@@ -61,6 +62,7 @@ public class Rolling {
       timer.awaitTermination(1, TimeUnit.MINUTES);
       producer.close();
       until(() -> values.size() == sent.get());
+      isOver = true;
       for (var member : members) member.close();
       System.out.println(name + ": " + String.join(" ", types));
     }
@@ -107,7 +109,8 @@ public class Rolling {
       }
 
       public void onPartitionsLost(Collection<TopicPartition> partitions) {
-        fail("a member was fenced, and lost " + partitions);
+        // The client also calls this if it closes during a rebalance, as the last members do.
+        if (!isOver) fail("a member was fenced, and lost " + partitions);
       }
 
       void close() throws InterruptedException {
