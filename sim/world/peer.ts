@@ -4,7 +4,6 @@ import * as relayLibrary from '@libp2p/circuit-relay-v2'
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
 import { MemoryLevel } from 'memory-level'
-import { limits } from '../../node/base/limits.ts'
 import type { Ports, StateDb, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
 import { type Entry, openEntry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
@@ -318,7 +317,8 @@ export class SimPeer {
       }
     }
     this.#state = fresh
-    await this.disk.room.keepReserve(limits.diskReserveBytesMin)
+    // As on a real disk, the reserve exists from the start. The peer adjusts its size later.
+    await this.disk.room.keepReserve(8 * 2 ** 20)
     return this.#watched(fresh as unknown as StateDb)
   }
 

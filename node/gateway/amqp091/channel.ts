@@ -286,6 +286,10 @@ export class Channel {
     })
   }
 
+  get isBusy(): boolean {
+    return this.#isBusy
+  }
+
   /** Closes the channel. Resolves when its unacknowledged messages have been requeued. */
   async close(): Promise<void> {
     this.#state = 'closed'

@@ -337,9 +337,9 @@ export class Connection implements Session, Conversation {
   async #answerClose(): Promise<void> {
     const { clock } = this.#broker
     this.#state = 'closed'
-    const busy = [...this.#channels.values()].flatMap((channel) => channel.idle() ?? [])
     // As in RabbitMQ, a blocked client cannot close. It would take the answer to mean that its messages have arrived.
-    if (busy.length > 0) await this.#client.unblocked
+    if ([...this.#channels.values()].some((channel) => channel.isBusy)) await this.#client.unblocked
+    const busy = [...this.#channels.values()].flatMap((channel) => channel.idle() ?? [])
     if (busy.length > 0) await waitAtMost(clock, limits.amqpCloseMs, Promise.all(busy))
     await waitAtMost(clock, limits.amqpCloseMs, this.#release().catch(this.#reporting))
     this.outbox.method(0, 'connection.close-ok')

@@ -218,7 +218,7 @@ export class ClientConnection implements OpenConnection {
    * total, pass a negative number.
    */
   hold(bytes: number): void {
-    if (bytes > 0 && this.#parts.broker.pressure.shortage === 'memory') void this.#block()
+    if (bytes > 0 && this.#parts.broker.pressure.shortage === 'memory') this.#block()
     if (bytes > 0) this.#throttle.isPublishing = true
     this.#heldBytes += bytes
     this.budget.hold(bytes)
@@ -231,7 +231,7 @@ export class ClientConnection implements OpenConnection {
   admit(mayRefuse = false): Promise<void> | undefined {
     const { pressure } = this.#parts.broker
     if (pressure.shortage === undefined || this.#isEnding) return undefined
-    const lifted = this.#block()
+    const lifted = this.#block().promise
     if (!mayRefuse) return lifted
     const refuse = () => {
       if (pressure.shortage === undefined) return
@@ -285,13 +285,13 @@ export class ClientConnection implements OpenConnection {
     this.#parts.stream.destroy()
   }
 
-  #block(): Promise<void> {
+  #block(): PromiseWithResolvers<void> {
     if (this.#blocking === undefined) {
       this.#blocking = Promise.withResolvers()
       this.conversation.onBlocked?.(this.#parts.broker.pressure.shortage)
       this.#updatePaused()
     }
-    return this.#blocking.promise
+    return this.#blocking
   }
 
   #updatePaused(): void {

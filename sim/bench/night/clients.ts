@@ -56,7 +56,10 @@ function overAmqp(type: 'classic' | 'quorum'): Client {
       const { channel, link } = await open(at, name)
       await channel.prefetch(prefetch)
       await channel.consume(name, (message) => {
-        if (message === null) return void link.close().catch(ignore)
+        if (message === null) {
+          // The consumer was cancelled, and its link is opened again however the close ends.
+          return void link.close().catch(ignore)
+        }
         onBody(String(message.content))
         channel.ack(message)
       })

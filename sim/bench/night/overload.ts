@@ -28,11 +28,11 @@ export async function overload(tools: Tools, clients: readonly ClientName[], ms:
   const shareMs = ms / (names.length + 1)
   await sleep(shareMs)
   for (const at of names.keys()) {
-    const next = sleep(shareMs)
+    const nextAt = performance.now() + shareMs
     notePeak()
     await cluster.peers[at]?.stop()
     await cluster.up(at)
-    await next
+    await sleep(Math.max(0, nextAt - performance.now()))
   }
   const ended = await cluster.report(() => ({ perSecond: 0 }))
   const drained = await cluster.drained()

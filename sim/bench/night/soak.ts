@@ -28,7 +28,9 @@ const visitors: Record<string, (at: Ports, name: string) => Promise<unknown>> = 
       await channel.bindQueue(name, 'amq.topic', name)
       channel.publish('amq.topic', name, Buffer.from(name), { persistent: true })
       await channel.waitForConfirms()
-      await new Promise((resolve) => channel.consume(name, resolve, { noAck: true }))
+      await new Promise((resolve, reject) => {
+        channel.consume(name, resolve, { noAck: true }).catch(reject)
+      })
       await channel.deleteQueue(name)
     } finally {
       await connection.close()
@@ -70,7 +72,7 @@ export async function soak(tools: Tools, clients: readonly ClientName[], ms: num
   await cluster.report(() => ({ perSecond: 3, inFlight: 100 }))
   const [began, samples, failures] = [performance.now(), [] as Sample[], new Map<string, number>()]
   let visits = 0
-  const visiting = Object.entries(visitors).map(async ([kind, visit]) => {
+  const keepVisiting = async ([kind, visit]: [string, (typeof visitors)[string]]) => {
     for (; performance.now() < began + ms; await sleep(visitMs)) {
       const count = ({ message }: Error) =>
         failures.set(`${kind}: ${message}`, 1 + (failures.get(`${kind}: ${message}`) ?? 0))
@@ -79,16 +81,18 @@ export async function soak(tools: Tools, clients: readonly ClientName[], ms: num
         `${kind}-${visits++}`,
       ).catch(count)
     }
-  })
-  while (samples.length < sampleCount) {
-    await sleep(began + (ms * (samples.length + 1)) / sampleCount - performance.now())
-    const all = await Promise.all(cluster.peers.map(sampleOf))
-    const total = Object.fromEntries(
-      figures.map((figure) => [figure, all.reduce((sum, each) => sum + each[figure], 0)]),
-    )
-    if (samples.push(total as Sample) % 6 === 0) console.log(JSON.stringify({ visits, ...total }))
   }
-  await Promise.all(visiting)
+  const keepSampling = async () => {
+    while (samples.length < sampleCount) {
+      await sleep(began + (ms * (samples.length + 1)) / sampleCount - performance.now())
+      const all = await Promise.all(cluster.peers.map(sampleOf))
+      const total = Object.fromEntries(
+        figures.map((figure) => [figure, all.reduce((sum, each) => sum + each[figure], 0)]),
+      )
+      if (samples.push(total as Sample) % 6 === 0) console.log(JSON.stringify({ visits, ...total }))
+    }
+  }
+  await Promise.all([keepSampling(), ...Object.entries(visitors).map(keepVisiting)])
   await cluster.report(() => ({ perSecond: 0 }))
   const lost = [...(await cluster.drained()).values()].reduce((sum, { missing }) => sum + missing, 0)
   // Each end of the second half is the mean of a tenth of the run.

@@ -2,10 +2,12 @@
  * Sends and receives with one client library through every peer, reconnects after every failure, and keeps the books.
  * It runs in a process of its own, so that one busy library does not delay another.
  */
+
 import { fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { background } from '../../background.ts'
 import { type ClientName, clients, type Link, type Ports, type Producer } from './clients.ts'
 
 export interface Pace {
@@ -37,6 +39,8 @@ export interface Traffic {
 export async function startTraffic(name: ClientName, peers: readonly Ports[]): Promise<Traffic> {
   const child = fork(import.meta.filename, [name, JSON.stringify(peers)], { execArgv: ['--no-warnings'] })
   const failed = once(child, 'exit').then(() => Promise.reject(new Error(`the clients of ${name} have ended`)))
+  // The next report shows the failure, and after `stop` it is none.
+  failed.catch(() => undefined)
   const next = async () => (await Promise.race([once(child, 'message'), failed]))[0]
   await next()
   const report = (change = {}) => {
@@ -105,9 +109,11 @@ async function keep<L extends Link>(
     const link = isWanted() ? await open().catch(onError) : undefined
     if (!link) continue
     let hasEnded = false
-    void link.ended.catch(onError).then(() => {
-      hasEnded = true
-    })
+    background(
+      link.ended.catch(onError).then(() => {
+        hasEnded = true
+      }),
+    )
     await use(link, () => hasEnded || !isWanted())
     Promise.resolve().then(link.close).catch(onError)
   }
@@ -128,9 +134,11 @@ async function produce(books: Books, producer: Producer, isOver: () => boolean):
       }
       inFlight++
       const send = async () => producer.send(body)
-      void send()
-        .then(() => books.note(id, 'confirmed'), onFailed)
-        .then(() => inFlight--)
+      background(
+        send()
+          .then(() => books.note(id, 'confirmed'), onFailed)
+          .then(() => inFlight--),
+      )
     }
   }
 }
@@ -145,18 +153,22 @@ async function run(name: ClientName, peers: readonly Ports[]): Promise<void> {
     }
     const open = () => client.consume(at, name, (body) => books.note(Number.parseInt(body, 10), 'received'))
     // A consumer fails whenever its peer stops. The pause and the missing messages show what matters.
-    void keep(
-      () => books.pace.isConsuming,
-      open,
-      consume,
-      () => undefined,
+    background(
+      keep(
+        () => books.pace.isConsuming,
+        open,
+        consume,
+        () => undefined,
+      ),
     )
     const isSending = () => books.pace.inFlight > 0
-    void keep(
-      isSending,
-      () => client.produce(at, name, tell),
-      (...used) => produce(books, ...used),
-      ({ message }) => tell(message),
+    background(
+      keep(
+        isSending,
+        () => client.produce(at, name, tell),
+        (...used) => produce(books, ...used),
+        ({ message }) => tell(message),
+      ),
     )
     return promise
   })

@@ -246,6 +246,7 @@ export class Machine {
       roundTripMs: () => 0,
       foundingVoters: () => [this.id],
       mayTransfer: () => true,
+      isPreferred: () => false,
       key: this.key,
       log,
       clock: {
