@@ -47,7 +47,6 @@ export const workloadKinds = [
   'kafka',
   'mqtt',
   'sharing',
-  'rebalance',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
 

@@ -15,7 +15,6 @@ import {
   type PasswordRecord,
   passwordEntries,
   passwordRecord,
-  type Role,
   rightsEntries,
   rightsRecord,
   scramEntries,
@@ -26,7 +25,7 @@ import {
 /** The data from all registry entries about one user name. The entries can arrive in any order. */
 interface Known {
   account?: Account | undefined
-  administrator?: { readonly time: number; readonly role: Role | undefined }
+  administrator?: { readonly time: number; readonly isSet: boolean }
   password?: { readonly time: number; readonly record: PasswordRecord | undefined }
   readonly scram: Map<string, { readonly time: number; readonly keys: ScramKeys | undefined }>
   readonly rights: Map<string, { readonly time: number; readonly patterns: Record<Right, NamePattern> }>
@@ -43,28 +42,19 @@ export class Account implements User {
   readonly since: number
   readonly #known: Known
   readonly #tenancy: Tenancy
-  readonly #firstRole: Role | undefined
+  readonly #wasAddedAsAdministrator: boolean
 
   constructor(name: string, { time, value }: Entry, known: Known, tenancy: Tenancy) {
     this.name = name
     this.#tenancy = tenancy
-    this.#firstRole = parseValue(userRecord, value)
+    this.#wasAddedAsAdministrator = parseValue(userRecord, value)?.isAdministrator === true
     this.since = time
     this.#known = known
   }
 
   get isAdministrator(): boolean {
-    return this.#role?.isAdministrator === true
-  }
-
-  /** Whether the user may see the state of the whole cluster. The role gives no permission. */
-  get isReadOnly(): boolean {
-    return this.#role?.isReadOnly === true
-  }
-
-  get #role(): Role | undefined {
     const changed = this.#known.administrator
-    return changed !== undefined && changed.time > this.since ? changed.role : this.#firstRole
+    return changed !== undefined && changed.time > this.since ? changed.isSet : this.#wasAddedAsAdministrator
   }
 
   get isRemoved(): boolean {
@@ -114,7 +104,6 @@ export class Account implements User {
     return {
       name,
       administrator: isAdministrator,
-      ...(this.isReadOnly && { readOnly: true }),
       hasPassword: password !== undefined,
       sqs: password?.secret !== undefined,
       rights,
@@ -125,10 +114,6 @@ export class Account implements User {
     const rights = this.#known.rights.get(namespace)
     return rights !== undefined && rights.time > this.since && !this.isRemoved ? rights.patterns : undefined
   }
-}
-
-export function isReadOnly(user: User): boolean {
-  return user instanceof Account && user.isReadOnly
 }
 
 export interface AccountsOptions {
@@ -228,7 +213,8 @@ export class Accounts {
       known.account = entry && value !== '' ? new Account(name, entry, known, this.tenancy) : undefined
     else if (prefix === passwordEntries) known.password = { time, record: parseValue(passwordRecord, value) }
     else if (prefix === scramEntries) known.scram.set(part, { time, keys: parseValue(scramKeys, value) })
-    else if (prefix === administratorEntries) known.administrator = { time, role: parseValue(userRecord, value) }
+    else if (prefix === administratorEntries)
+      known.administrator = { time, isSet: parseValue(userRecord, value)?.isAdministrator === true }
     else {
       const patterns = parseValue(rightsRecord, value)
       if (patterns === undefined) known.rights.delete(part)

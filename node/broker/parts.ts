@@ -22,7 +22,6 @@ import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Inventory } from './inventory.ts'
 import type { Parameters } from './parameters.ts'
 import type { Right, User } from './permissions.ts'
-import type { Pressure } from './pressure.ts'
 import type { MeshSchemas } from './schemas.ts'
 import { includes, type Tenancy } from './tenancy.ts'
 import type { UnmetOptions } from './unmet-options.ts'
@@ -30,7 +29,6 @@ import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
 export interface BrokerParts {
-  readonly pressure: Pressure
   readonly secondDisk: Pick<SecondDisk, 'isMissing'>
   readonly clock: Clock
   readonly random: Random

@@ -64,7 +64,6 @@ test('every command has help, with --json', () => {
       'invite',
       'open',
       'top',
-      'inventory',
       'doctor',
       'backup',
       'restore',

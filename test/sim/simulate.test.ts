@@ -175,17 +175,16 @@ test('a full disk and a flipped bit are told', () =>
     await world.until(async () => (await a.read('t')).length === 1)
   }))
 
-test('on a full disk records are acknowledged, and new ones are refused until there is room again', () =>
+test('on a full disk nothing can be acknowledged until there is room again', () =>
   simulate({ peers: 2 }, async (world) => {
     const [a] = world.peers
     await a.publish('t', 1)
     const { value } = await a.topic('t').subscribe({ name: 'reader', from: 'earliest' })[Symbol.asyncIterator]().next()
     await a.fillDisk()
-    await value.ack()
-    const full = await rejection(a.publish('t', 2))
+    const full = await rejection(value.ack())
     assert.ok(isError(full) && full.code === 'StorageFull', String(full))
     await a.freeDisk()
-    await a.publish('t', 2)
+    await value.ack()
   }))
 
 test('what fails in the story or in a program fails the simulation, and the globals are given back', async () => {

@@ -4,7 +4,6 @@
  */
 
 import type { ChannelInfo, ConsumerInfo } from '../../broker/connections.ts'
-import type { Shortage } from '../../broker/pressure.ts'
 import type { Conversation, ConversationStatus } from '../kit/connection.ts'
 import { Steps } from '../kit/steps.ts'
 import { Connection, type ConnectionParts } from './connection.ts'
@@ -35,8 +34,8 @@ export class EitherVersion implements Required<Conversation> {
     this.#chosen?.onRoom()
   }
 
-  onBlocked(shortage: Shortage | undefined): void {
-    this.#chosen?.onBlocked?.(shortage)
+  onBlocked(isBlocked: boolean): void {
+    this.#chosen?.onBlocked(isBlocked)
   }
 
   onAlone(isAlone: boolean): void {

@@ -1,11 +1,8 @@
 /** Serves routes: checks each request against its definition in `api/`, and calls its handler. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { z } from 'zod'
-import { limits } from '../../base/limits.ts'
 import type { Api, Route } from './api/api.ts'
 import type { Answers, Definition, Definitions } from './api/definition.ts'
-import type { Need } from './api/need.ts'
-import type { Caller } from './caller.ts'
 import { checkShape } from './frame.ts'
 
 type Checked<D, K extends string> = D extends Record<K, infer S> ? z.output<S> : undefined
@@ -22,13 +19,7 @@ export type Handlers<D> = {
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** A route without this field needs the peer's token. */
-    needs?: Need
-    isRoutine?: boolean | undefined
-  }
-  interface FastifyRequest {
-    /** Set unless the route needs nothing. */
-    apiCaller: Caller
+    isPublic?: boolean
   }
 }
 
@@ -46,15 +37,13 @@ export const withoutSchemas = {
 }
 
 export function register<D extends Definitions>(app: FastifyInstance, definitions: D, handlers: Handlers<D>): void {
-  for (const [route, definition] of Object.entries<Definition>(definitions)) {
-    const { type, needs, isRoutine, shows, query, body, answers } = definition
+  for (const [route, { type, isPublic = false, query, body, answers }] of Object.entries<Definition>(definitions)) {
     const [method = '', url = ''] = route.split(' ')
     const handle = handlers[route as keyof D] as Handler<unknown, unknown, unknown>
     app.route({
       method,
       url,
-      config: { needs, isRoutine },
-      ...(needs === 'nothing' && { bodyLimit: limits.apiLoginBytesMax }),
+      config: { isPublic },
       handler: async (request, reply) => {
         if (type !== undefined) reply.type(type)
         const result = await handle({
@@ -63,8 +52,7 @@ export function register<D extends Definitions>(app: FastifyInstance, definition
           request,
           reply,
         })
-        if (answers === undefined) return {}
-        return shows && !request.apiCaller.has('read-only') ? shows(result as never, request.apiCaller) : result
+        return answers === undefined ? {} : result
       },
     })
   }

@@ -115,7 +115,6 @@ export class QueueSource implements Source {
     const { subscription, queue, selector, isExclusive, priority, destinationOf } = this.#parts
     let consumer: Consumer | undefined
     const sink: Sink = {
-      holding: () => subscription.holding(),
       hasRoom: () => subscription.hasRoom() && consumer !== undefined && consumer === this.#consumer,
       mayRead: (headers) => !this.#parts.isShared || destinationOf(headers) !== undefined,
       onDelivery: (record) => {

@@ -184,10 +184,8 @@ export class Publisher implements SendOutcomes {
             subject: { name, qos, retain, origin, retry: once.retry },
           }
     this.#lastEnvelope = isPlain ? envelope : undefined
-    const send = () => this.#producer.send(envelope, value)
     try {
-      const admitted = this.#link.client.admit(qos > 0 && this.#link.writer.version === 5)
-      return (admitted?.then(send) ?? send())?.catch((error) => this.#refuse(error))
+      return this.#producer.send(envelope, value)?.catch((error) => this.#refuse(error))
     } catch (error) {
       return this.#refuse(error)
     }

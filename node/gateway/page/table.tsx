@@ -20,7 +20,7 @@ interface TableProps<T> {
   label: string
   rows: readonly T[]
   keyOf(row: T): string | number
-  columns: Column<NoInfer<T>>[]
+  columns: Column<T>[]
   /**
    * Marks the main table of a view. The user can sort this table, and its sort order and search text are kept in the
    * URL.

@@ -75,6 +75,8 @@ export class Connection implements Conversation, Output {
     this.#jms?.resume()
   }
 
+  onBlocked(): void {}
+
   onForced(reason: string): void {
     this.isOpen = this.#isExecuting = false
     this.#replies.writeError(reason)

@@ -69,8 +69,7 @@ export class Session {
     const { client, jms, replies } = this.#parts
     const destination = this.#names.destinationOf(required(frame, 'destination'))
     const message = messageOf(frame, this.#names, client.clock.now())
-    const options = { isAwaited: frame.headers.has('receipt') }
-    replies.answer(frame, (this.#transactionOf(frame) ?? jms).send(destination, message, options))
+    replies.answer(frame, (this.#transactionOf(frame) ?? jms).send(destination, message))
   }
 
   async #subscribe(frame: Frame): Promise<void> {

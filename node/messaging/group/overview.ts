@@ -229,7 +229,7 @@ class Followed implements Observed {
   }
 }
 
-export function membersOf(
+function membersOf(
   beats: LastBeats,
   { leaseMs }: GroupSettings,
   { clock, topics, pulses }: Pick<MemberParts, 'clock' | 'topics' | 'pulses'>,

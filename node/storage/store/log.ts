@@ -493,9 +493,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
       pieces.push(...frameOf(batch, offset, { into, checksum }))
       offset += batch.head.fields.count
     }
-    const bytes = batches.reduce((sum, batch) => sum + frameBytes(batch), 0)
-    const write = () => this.#tail.write(pieces, bytes, isSynced)
-    let { segment, position } = await this.#parts.space.write(this.topic, batches, bytes, write)
+    let { segment, position } = await this.#tail.write(
+      pieces,
+      batches.reduce((sum, batch) => sum + frameBytes(batch), 0),
+      isSynced,
+    )
     const finished = this.#logIndex.segments.at(-2)
     if (position === fileHeaderBytes && finished !== undefined) this.#writeIndex(finished)
     for (const batch of batches) {

@@ -46,14 +46,7 @@ export async function place() {
     }
     const parts = {
       me: peerIdOf(key.publicKey),
-      topics: {
-        append,
-        latest: () => async () => {},
-        meet: async () => {},
-        strangers: () => [],
-        behindMs: () => 0,
-        restoring: () => undefined,
-      },
+      topics: { append, latest: () => async () => {}, meet: async () => {}, strangers: () => [], behindMs: () => 0 },
       placement: { carry: (topic: TopicName) => store.open(topic), drop: () => {}, held: () => [] },
       sync: {
         friends: () => [],

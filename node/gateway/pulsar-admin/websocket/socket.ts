@@ -74,6 +74,9 @@ export class WebSocketConversation implements Conversation {
     if (this.#state === 'open') this.#endpoint?.onRoom()
   }
 
+  /** The WebSocket API cannot tell a client that it is blocked. */
+  onBlocked(): void {}
+
   onForced(reason: string): void {
     if (this.#state === 'opening') this.#refuse(503, reason)
     else this.#close(closeCodes.goingAway, reason)
@@ -111,7 +114,7 @@ export class WebSocketConversation implements Conversation {
     const name = authorization || isForeignPage ? undefined : client.ends.certifiedName
     const loggingIn =
       name === undefined
-        ? access.logInWithHeader(authorization, remoteHost)
+        ? access.logins.logInWithHeader(authorization, remoteHost)
         : access.logins.logIn({ name, password: undefined }, remoteHost)
     const login = (await loggingIn) ?? refuse(401, 'Authentication required')
     const [, kind = '', domain, namespace = '', local = '', subscription] = pathPattern.exec(pathname) ?? []

@@ -44,13 +44,14 @@ export class ControlLogCompaction {
     this.#onLost = options.onLost ?? (() => undefined)
   }
 
-  async run(maxBytes = this.#maxBytes): Promise<void> {
-    if (this.#isRunning || this.#log.bytes <= maxBytes) return
+  async run(): Promise<void> {
+    if (this.#isRunning || this.#log.bytes <= this.#maxBytes) return
     this.#isRunning = true
     try {
       await this.#findSnapshots()
       const now = this.#clock.now()
-      if (this.#best !== undefined) await this.#log.retain({ maxBytes, keepFrom: this.#keepFrom(this.#best) }, now)
+      if (this.#best !== undefined)
+        await this.#log.retain({ maxBytes: this.#maxBytes, keepFrom: this.#keepFrom(this.#best) }, now)
       if ((await this.#log.retain({ maxBytes: this.#uncoveredBytesMax }, now)) > 0) this.#onLost()
     } finally {
       this.#isRunning = false

@@ -418,11 +418,6 @@ export class Lead {
     this.#run()
   }
 
-  /** Call this when a replica that does not vote has deleted its copy. */
-  forget(replica: ReplicaId): void {
-    this.#held.delete(replica)
-  }
-
   onHeld(replica: ReplicaId, seq: number): void {
     if (seq <= this.heldBy(replica)) return
     this.#held.set(replica, seq)
