@@ -1,19 +1,33 @@
 /** Opens the local API with the token and port of the previous run, so that clients can reconnect after a restart. */
-import { type Gateway, type Peer, startGateway } from '../node/index.ts'
+import { type Gateway, GrapevineError, type Peer, startGateway } from '../node/index.ts'
 import { lastApiIn, tokenIn } from './folder.ts'
 
+type Tls = { cert: string; key: string }
+
 /** `folder` is the data directory, or null for a peer in memory. `listen` is `--api`. Throws like `startGateway`. */
-export async function openApi(peer: Peer, folder: string | null, listen?: string): Promise<Gateway> {
+export async function openApi(peer: Peer, folder: string | null, listen?: string, tls?: Tls): Promise<Gateway> {
   // A token or address that cannot be read, for example after a start with `sudo`, is replaced with a new one.
   const known = <T>(read: (folder: string) => Promise<T>) =>
     folder === null ? undefined : read(folder).catch(() => undefined)
   // GRAPEVINE_TOKEN can set the token, because a peer in memory has no directory where commands could read it.
   const token = process.env.GRAPEVINE_TOKEN?.trim() || (await known(tokenIn))
-  const options = { peer, ...(token && { token }) }
-  if (listen !== undefined)
+  const remote = remoteOf(listen, tls)
+  const options = { peer, remote, ...(token && { token }) }
+  if (listen !== undefined && remote === undefined)
     return startGateway({ ...options, listen: listen.replace(/\?plain$/, ''), plain: listen.endsWith('?plain') })
   const last = await known(lastApiIn)
+  // The local listener must leave the port of the remote one free.
+  const isFree = last !== undefined && last.split(':').at(-1) !== remote?.listen.split(':').at(-1)
   // If the last address is unusable, a free port is taken. Any other failure recurs below.
-  const again = last && (await startGateway({ ...options, listen: last }).catch(() => undefined))
+  const again = isFree && (await startGateway({ ...options, listen: last }).catch(() => undefined))
   return again || startGateway(options)
+}
+
+/** Commands on this machine cannot verify the certificate, so they keep a listener of their own on loopback. */
+function remoteOf(given: string | undefined, tls: Tls | undefined): { listen: string; tls: Tls } | undefined {
+  if (given === undefined || given.endsWith('?plain')) return undefined
+  const listen = given.replace(/\?tls$/, '')
+  if (listen === given && (tls === undefined || /^(localhost|127\.[\d.]+|\[::1\]):/.test(listen))) return undefined
+  if (tls !== undefined) return { listen, tls }
+  throw new GrapevineError('InvalidOption', `--api ${given} needs --tls-cert and --tls-key`, { option: 'tls' })
 }

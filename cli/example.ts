@@ -18,8 +18,12 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   export: ['grapevine export > definitions.yaml'],
   reset: ['grapevine reset'],
   wait: ['grapevine wait', 'grapevine wait --peers 3 --timeout 2m'],
-  backup: ['grapevine backup peer.tgz'],
-  restore: ['grapevine restore peer.tgz --check', 'grapevine restore peer.tgz --data restored --new-id'],
+  backup: ['grapevine backup peer.tgz', 'grapevine backup all.tgz --cluster'],
+  restore: [
+    'grapevine restore peer.tgz --check',
+    'grapevine restore peer.tgz --data restored --new-id',
+    'grapevine restore peer.tgz --queue jobs --as jobs-restored',
+  ],
   open: ['grapevine open', 'grapevine open --print'],
   pub: [
     'grapevine pub orders \'{"id":1}\' --key customer-7',
@@ -173,6 +177,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'peer show': ['grapevine peer show shop-2'],
   'peer create': ['grapevine peer create shop-4'],
   'peer delete': ['grapevine peer delete shop-2', 'grapevine peer delete shop-2 --force'],
+  'peer rebalance': ['grapevine peer rebalance --dry-run', 'grapevine peer rebalance --rate 10MiB'],
   user: ['grapevine user create shop', "grapevine user set-permissions shop --configure '.*' --write '.*' --read '.*'"],
   'user list': ['grapevine user list'],
   'user show': ['grapevine user show shop'],
@@ -228,6 +233,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'grapevine up --join "$(ssh other grapevine invite)"',
   ],
   demo: ['grapevine demo', 'grapevine demo --peers 4 --seconds 30 --no-open'],
+  inventory: ['grapevine inventory', 'grapevine inventory consumers --namespace shop'],
   doctor: ['grapevine doctor', 'grapevine doctor --json'],
   completion: [
     'source <(grapevine completion bash)              # in ~/.bashrc (zsh works the same way)',

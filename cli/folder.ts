@@ -7,7 +7,7 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
-import { type ConnectOptions, GrapevineError } from '../node/index.ts'
+import { GrapevineError } from '../node/index.ts'
 import { shellWord, tell, tellIfUnexpected } from './output.ts'
 
 const currentFile = 'peer.json'
@@ -39,7 +39,7 @@ export function upIn(folder: string | undefined): string {
 }
 
 /** Returns undefined if no peer runs in the directory. After a crash, `peer.json` remains but its process has ended. */
-export async function runningIn(folder: string): Promise<ConnectOptions | undefined> {
+export async function runningIn(folder: string): Promise<{ api: string; token: string } | undefined> {
   const last = await lastIn(folder)
   const token = await tokenIn(folder)
   return last?.isAlive && token ? { api: last.api, token } : undefined

@@ -1,7 +1,7 @@
 /** Selects a command's peer: the one at `--api`, else the one that runs in the data directory, else a temporary one. */
+import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  type ConnectOptions,
   connectPeer,
   createPeer,
   GrapevineError,
@@ -11,8 +11,9 @@ import {
   type PeerOptions,
 } from '../node/index.ts'
 import type { Defaults } from './config/command.ts'
-import { defaultFolder, runningIn, tokenIn } from './folder.ts'
-import { note, paint, tell } from './output.ts'
+import { defaultFolder, runningIn } from './folder.ts'
+import { type Login, loginAt } from './login.ts'
+import { note, paint, tell, tellIfUnexpected } from './output.ts'
 import { stopSignal } from './stop.ts'
 
 export interface PlaceOptions {
@@ -59,7 +60,9 @@ export async function openPeer(options: PlaceOptions, stop: AbortSignal): Promis
   const opened = await retryWhileInUse(() => openOnce(options), stop)
   if (options.namespace === undefined) return opened
   try {
-    return { ...opened, peer: inside(opened.peer, opened.peer.namespace(options.namespace)) }
+    const namespace = opened.peer.namespace(options.namespace)
+    if (opened.kind === 'running') await warnIfUnknown(opened.peer, options.namespace)
+    return { ...opened, peer: inside(opened.peer, namespace) }
   } catch (error) {
     await opened.end()
     throw error
@@ -104,8 +107,11 @@ async function openOnce(options: PlaceOptions): Promise<Opened> {
     throw refusal
   }
   const data = options.data ?? null
+  const isNew = data !== null && !existsSync(data)
   const peer = await createPeer({ ...peerOptionsOf(options), data, role: 'guest' })
   const isAlone = !options.discovery && !options.join && !options.listen
+  if (isNew) warn(`there was no data directory ${data}, so a new one was created`)
+  if (data !== null && isAlone) warnOfIsolation(peer)
   return { peer, kind: data === null ? 'memory' : 'folder', isAlone, end: () => endOf(peer) }
 }
 
@@ -172,13 +178,13 @@ function tellConnection(state: 'waiting' | 'connected', reason?: GrapevineError)
 
 export async function withRunningApi<T>(
   { api, data }: Pick<PlaceOptions, 'api' | 'data'>,
-  act: (place: ConnectOptions) => Promise<T>,
+  act: (place: Login) => Promise<T>,
 ): Promise<T | undefined> {
   const folder = data ?? defaultFolder()
   if (api !== undefined) {
-    const token = process.env.GRAPEVINE_TOKEN || (await tokenIn(folder))
-    if (token) return act({ api, token })
-    const message = `no token for ${api}: give the data directory of that peer with --data, or set GRAPEVINE_TOKEN`
+    const login = await loginAt(api, folder)
+    if (login) return act(login)
+    const message = `no token for ${api}: give the data directory of that peer with --data, set GRAPEVINE_TOKEN, or log in with --api USER@HOST:PORT`
     throw new GrapevineError('ApiFailed', message, { status: 401 })
   }
   const running = await runningIn(folder).catch((error: unknown) => {
@@ -203,10 +209,35 @@ export async function findsOthers({ peer, kind, isAlone }: Opened, signal: Abort
   const end = Date.now() + searchMs
   while (!signal.aborted) {
     if ((await peer.friends()).length > 0) return true
-    if (Date.now() > end) return false
+    if (Date.now() > end) break
     await sleep(50)
   }
+  if (kind === 'folder' && !signal.aborted) warnOfIsolation(peer)
   return false
+}
+
+const warned = new Set<string>()
+
+/** Working offline is allowed, but a mistyped `--data` looks the same. */
+function warnOfIsolation({ id }: Peer): void {
+  if (!warned.has(id))
+    warn(
+      'no peer runs in this data directory, and no other peer was reached, so the command works only on the directory',
+    )
+  warned.add(id)
+}
+
+/** A namespace needs no creation, so a mistyped name would go unnoticed. */
+async function warnIfUnknown(peer: Peer, namespace: string): Promise<void> {
+  await peer.namespaces.get(namespace).catch((error: unknown) => {
+    // An earlier release, or a user with few permissions, gives another error, which says nothing about the name.
+    if (isError(error, 'InvalidOption')) warn(`there is no namespace ${namespace} yet`)
+    else tellIfUnexpected(error)
+  })
+}
+
+function warn(sentence: string): void {
+  tell(`${paint('yellow', 'warning:')} ${sentence}`)
 }
 
 /** A peer in memory loses its records when the command ends, so at least one other peer must store them. */

@@ -11,6 +11,7 @@ import { addDoctor } from './command/doctor.ts'
 import { exchange } from './command/exchange.ts'
 import { addFriends } from './command/friends.ts'
 import { group } from './command/group.ts'
+import { addInventory } from './command/inventory.ts'
 import { addInvite } from './command/invite.ts'
 import { log } from './command/log.ts'
 import { namespace } from './command/namespace.ts'
@@ -60,6 +61,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
     addInvite,
     addOpen,
     addTop,
+    addInventory,
     addDoctor,
     addBackup,
     addRestore,

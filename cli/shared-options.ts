@@ -16,7 +16,7 @@ const namespacedCommands = new Set(
 const definitionCommands = new Set(['import', 'export'])
 
 export const apiDescription =
-  'the address of the local API of a running peer. The token is read from GRAPEVINE_TOKEN or from the data directory'
+  'the address of the API of a running peer. The token is read from GRAPEVINE_TOKEN or from the data directory. https://USER@HOST:PORT logs in with GRAPEVINE_PASSWORD, and trusts the authority in the file GRAPEVINE_CA'
 
 /** Adds the options that select the command's peer, and `--json`. `dir` parses the value of `--data`. */
 export function addPlaceOptions(command: Command, dir = folder): Command {

@@ -3,9 +3,12 @@
  * connects to a peer in another process does not need it.
  */
 import { lookup } from 'node:dns/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import { hostname, totalmem } from 'node:os'
+import { kindOf, LogLimit } from './base/diagnosis/log-limit.ts'
 import { limits } from './base/limits.ts'
 import type { Ports, StateDb, Timers } from './base/ports.ts'
+import { expecting, isSystemError } from './base/tasks.ts'
 import type { Peer } from './base/types.ts'
 import { isLoopback } from './network/host/address.ts'
 import type { Discovery } from './network/host/discovery.ts'
@@ -13,7 +16,14 @@ import { DnsDiscovery } from './network/host/dns-discovery.ts'
 import type { Host } from './network/host/host.ts'
 import { MdnsDiscovery } from './network/host/mdns.ts'
 import { Rendezvous } from './network/host/rendezvous.ts'
-import { stopwatch, systemClock, systemIsBusy, systemRandom, turnBetweenWrites } from './network/host/system.ts'
+import {
+  stopwatch,
+  systemClock,
+  systemIsBusy,
+  systemLoad,
+  systemRandom,
+  turnBetweenWrites,
+} from './network/host/system.ts'
 import { systemNetwork } from './network/host/system-network.ts'
 import { systemWideArea } from './network/host/wide/system.ts'
 import { Metrics } from './peer/metrics/metrics.ts'
@@ -31,7 +41,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   const checked = { ...asked, data, name: asked.name ?? machineName() }
   const metrics = new Metrics(stopwatch)
   const tracing = checked.tracing ? await import('./peer/tracing/tracing.ts') : undefined
-  const log = await logOf(checked.logLevel)
+  const log = await logOf(checked)
   const turn = turnBetweenWrites()
   const ports: Ports = {
     clock: systemClock,
@@ -44,7 +54,9 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     network: systemNetwork,
     wideArea: systemWideArea,
     isBusy: systemIsBusy,
+    load: systemLoad(),
     memory: () => ({ memoryBytes: process.memoryUsage.rss(), memoryBytesMax: memoryBytes() }),
+    openFiles,
     log,
     meter: metrics,
     tracer: tracing?.hops,
@@ -90,10 +102,18 @@ export async function createPeerOn(ports: Ports<Timers>, options: PeerOptions = 
 }
 
 /** Loads pino only if the peer logs, which shortens the start. */
-async function logOf(level: CheckedOptions['logLevel']): Promise<Ports['log']> {
+async function logOf({ logLevel: level, logEvents = true }: CheckedOptions): Promise<Ports['log']> {
   if (level === 'silent') return { info() {}, warn() {} }
   const { pino } = await import('pino')
-  return pino<never>({ name: 'grapevine', level }, pino.destination(2))
+  const [log, limit] = [pino<never>({ name: 'grapevine', level }, pino.destination(2)), new LogLimit()]
+  const isWanted = (fields: object) => logEvents || !('type' in fields) || 'err' in fields
+  return {
+    info: (fields: object, message: string) => void (isWanted(fields) && log.info(fields, message)),
+    warn(fields: object, message: string) {
+      const skipped = isWanted(fields) ? limit.admit(kindOf(fields, message), systemClock.now()) : undefined
+      if (skipped !== undefined) log.warn(skipped === 0 ? fields : { ...fields, skipped }, message)
+    },
+  }
 }
 
 function machineName(): string | undefined {
@@ -115,4 +135,12 @@ function nearby({ mesh, listen }: CheckedOptions, host: Host): Discovery[] {
   const places: Discovery[] = [new Rendezvous(mesh, systemClock)]
   if (!listen.every(isLoopback)) places.push(new MdnsDiscovery(mesh, host))
   return places
+}
+
+/** Only Linux has these files. */
+async function openFiles(): Promise<{ used: number; max: number } | undefined> {
+  const reading = Promise.all([readdir('/proc/self/fd'), readFile('/proc/self/limits', 'utf8')])
+  const [files, text] = (await reading.catch(expecting(isSystemError))) ?? []
+  const max = /^Max open files +(\d+)/m.exec(text ?? '')?.[1]
+  return files && max ? { used: files.length, max: Number(max) } : undefined
 }

@@ -1,7 +1,7 @@
 /** The public API of the `grapevine` package. */
 import { resolve } from 'node:path'
 import type { Applied, ApplyOptions, BackupInfo, BackupOptions, Peer, RestoreOptions } from './base/types.ts'
-import type { ConnectOptions } from './client/client.ts'
+import type { ConnectOptions, LoginOptions } from './client/client.ts'
 import type { Monitor } from './gateway/http/monitor.ts'
 import type { Gateway, GatewayOptions } from './gateway/http/server.ts'
 import type { PeerOptions } from './peer/options.ts'
@@ -11,7 +11,7 @@ export { limits } from './base/limits.ts'
 export type * from './base/types.ts'
 export { version } from './base/version.ts'
 export { parseRecordId } from './base/wire/record-id.ts'
-export type { ConnectOptions } from './client/client.ts'
+export type { ConnectOptions, LoginOptions } from './client/client.ts'
 export { decodeInvite, encodeInvite } from './cluster/invite.ts'
 export type { Monitor } from './gateway/http/monitor.ts'
 export type { Gateway, GatewayOptions } from './gateway/http/server.ts'
@@ -39,10 +39,10 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 }
 
 /**
- * Connects to a peer that runs in another process on this machine. Rejects with `ApiFailed` if the peer refuses the
+ * Connects to a peer that runs in another process, on any machine. Rejects with `ApiFailed` if the peer refuses the
  * connection or does not respond within 5 seconds. Also rejects with `InvalidOption`.
  */
-export async function connectPeer(options: ConnectOptions): Promise<Peer> {
+export async function connectPeer(options: ConnectOptions | LoginOptions): Promise<Peer> {
   const client = await import('./client/client.ts')
   return client.connectPeer(options)
 }
@@ -61,7 +61,7 @@ export async function definitionsOf(peer: Peer): Promise<object> {
 }
 
 /** Returns a single-use login link for the web console. Rejects with `ApiFailed` in the same cases as `connectPeer`. */
-export async function pageLink(options: ConnectOptions): Promise<string> {
+export async function pageLink(options: ConnectOptions | LoginOptions): Promise<string> {
   const client = await import('./client/client.ts')
   return client.pageLink(options)
 }
@@ -97,7 +97,7 @@ export async function createBackup(options: BackupOptions): Promise<BackupInfo> 
 }
 
 /** Reads a whole backup file and checks it for damage. Rejects with `BackupInvalid` or `InvalidOption`. */
-export async function verifyBackup(options: Omit<BackupOptions, 'peer'>): Promise<BackupInfo> {
+export async function verifyBackup(options: Omit<BackupOptions, 'peer' | 'cluster'>): Promise<BackupInfo> {
   const backups = await import('./cluster/backup/backup.ts')
   return backups.verifyBackup(options)
 }

@@ -1,6 +1,7 @@
 /** Starts the servers of the client protocols by name, for `up` and `dev`. Each is loaded only when it is requested. */
 import type { Peer } from './base/types.ts'
 import type { AccessOptions } from './gateway/access.ts'
+import type { MqttOptions } from './gateway/mqtt/server.ts'
 import type { KafkaOptions } from './kafka.ts'
 
 /** The usual port of each protocol. */
@@ -19,7 +20,10 @@ export const ports = {
 export type Protocol = keyof typeof ports
 
 /** A protocol ignores the options of other protocols. */
-export interface ListenerOptions extends Partial<AccessOptions>, Pick<KafkaOptions, 'partitions' | 'autoCreate'> {
+export interface ListenerOptions
+  extends Partial<AccessOptions>,
+    Pick<KafkaOptions, 'partitions' | 'autoCreate'>,
+    Pick<MqttOptions, 'sessionExpiryMs' | 'maxBacklog'> {
   protocol: Protocol
   /** See `PulsarOptions`. */
   maxMessageBytes?: number | undefined

@@ -17,6 +17,7 @@ const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request', '
 /** The minimum and maximum number of peers, for workloads that do not use the default range. */
 const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   names: [2, 9],
+  rebalance: [4, 6],
   gateways: [3, 5],
   selectors: [3, 4],
   commits: [3, 4],

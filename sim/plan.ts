@@ -47,6 +47,7 @@ export const workloadKinds = [
   'kafka',
   'mqtt',
   'sharing',
+  'rebalance',
 ] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
 

@@ -1,19 +1,21 @@
 /** `grapevine backup` and `grapevine restore`. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import {
   type BackupInfo,
   createBackup,
   GrapevineError,
+  type Omission,
   type Peer,
   restoreBackup,
   verifyBackup,
 } from '../../node/index.ts'
 import { folder, knownFolder } from '../argument.ts'
-import { defaultFolder, upIn } from '../folder.ts'
+import { defaultFolder, runningIn, upIn } from '../folder.ts'
 import { openPeer, type PlaceOptions } from '../open.ts'
 import { byteText, countOf, note, tell, writeJson } from '../output.ts'
+import type { Wanted } from '../restore-one.ts'
 import { addPlaceOptions } from '../shared-options.ts'
 import { stopSignal } from '../stop.ts'
 
@@ -21,35 +23,57 @@ interface RestoreArguments {
   data?: string
   newId?: boolean
   check?: boolean
+  queue?: string
+  topic?: string
+  log?: string
+  as?: string
+  namespace?: string
   json?: boolean
 }
-
-const namesShownMax = 5
 
 export function addBackup(program: Command): void {
   const command = program
     .command('backup')
     .description('Write a backup of a peer to a file. The backup is a consistent snapshot, and the peer keeps running.')
     .argument('<file>')
+    .option('--cluster', 'first copy the topics and logs that only other peers store, so that one file has everything')
   addPlaceOptions(command, knownFolder).action(backup)
 }
 
 export function addRestore(program: Command): void {
+  const kinds = ['queue', 'topic', 'log']
+  const one = (kind: string) =>
+    new Option(`--${kind} <name>`, `copy only this ${kind} into the running cluster`).conflicts([
+      ...kinds.filter((other) => other !== kind),
+      'newId',
+      'check',
+    ])
   program
     .command('restore')
-    .description('Restore a backup into a data directory. `grapevine up` then starts the restored peer.')
+    .description(
+      'Restore a backup into a data directory, from which `grapevine up` then starts the restored peer. Alternatively, copy one queue, topic or log from the backup into a running cluster.',
+    )
     .argument('<file>')
-    .option('--data <dir>', 'the data directory to create, which must be empty or not exist', folder)
+    .option(
+      '--data <dir>',
+      'the data directory to create, which must be empty or not exist. With --queue, --topic or --log: that of a running peer',
+      folder,
+    )
     .option(
       '--new-id',
       'give the restored peer a new identity. This is required if the original peer still runs or was removed from the cluster',
     )
     .option('--check', 'only verify that the backup is complete and undamaged')
+    .addOption(one('queue'))
+    .addOption(one('topic'))
+    .addOption(one('log'))
+    .option('--as <name>', 'the name of the copy, which must not exist (default: the original name)')
+    .option('--namespace <name>', 'the namespace of the queue, topic or log (default: /)')
     .option('--json', 'print the result as JSON')
     .action(restore)
 }
 
-async function backup(file: string, options: PlaceOptions): Promise<void> {
+async function backup(file: string, options: PlaceOptions & { cluster?: boolean }): Promise<void> {
   if (file === '-')
     throw new GrapevineError(
       'InvalidOption',
@@ -71,25 +95,55 @@ async function backup(file: string, options: PlaceOptions): Promise<void> {
   const signal = stopSignal()
   const opened = await openPeer(options.api === undefined ? { ...options, data } : options, signal)
   try {
-    const info = await createBackup({ peer: opened.peer, file, signal })
+    const info = await createBackup({ peer: opened.peer, file, cluster: options.cluster, signal })
     if (options.json) await writeJson(info)
     else note(`wrote ${file}: ${describe(info)}`)
-    await tellMissing(opened.peer)
+    tellMissing(info.missing ?? (await topicsMissingOn(opened.peer)))
+    if (options.cluster && info.missing?.length) process.exitCode = 1
   } finally {
     await opened.end()
   }
 }
 
-async function tellMissing(peer: Peer): Promise<void> {
-  const names = (await peer.topics()).filter(({ held }) => held !== 'carry').map(({ name }) => name)
-  if (names.length === 0) return
-  const shown = `${names.slice(0, namesShownMax).join(', ')}${names.length > namesShownMax ? ', …' : ''}`
-  tell(
-    `This peer does not store ${countOf(names.length, 'topic')} of the cluster (${shown}): back up the other peers too.`,
-  )
+/** A peer of an earlier release does not list the omissions in its backup. */
+async function topicsMissingOn(peer: Peer): Promise<Omission[]> {
+  return (await peer.topics()).flatMap(({ held, name }) => (held === 'carry' ? [] : { kind: 'topic', name }))
 }
 
-async function restore(file: string, { data, newId, check, json }: RestoreArguments): Promise<void> {
+function tellMissing(missing: readonly Omission[]): void {
+  if (missing.length === 0) return
+  tell('The backup lacks the following. Back up the other peers too, or use --cluster while they are running.')
+  for (const { kind, name, partitions } of missing) {
+    const numbers = partitions && `, partition${partitions.length === 1 ? '' : 's'} ${partitions.join(', ')}`
+    tell(`  ${kind}${kind === 'acknowledgements' ? ' of' : ''} ${name}${numbers ?? ''}`)
+  }
+}
+
+async function restorePart(file: string, kind: Wanted['kind'], options: RestoreArguments): Promise<void> {
+  const { data, json, [kind]: name = '', as = name, namespace = '/' } = options
+  const { restoreOne } = await import('../restore-one.ts')
+  const signal = stopSignal()
+  if ((await runningIn(data ?? defaultFolder())) === undefined) {
+    const message = `no peer runs in ${data ?? defaultFolder()}: give the data directory of a running peer with --data`
+    throw new GrapevineError('InvalidOption', message, { option: 'data' })
+  }
+  const opened = await openPeer({ data, discovery: true }, signal)
+  try {
+    const records = await restoreOne(opened.peer, { file, kind, name, as, namespace, signal })
+    if (json) await writeJson({ [kind]: as, records })
+    else note(`restored ${countOf(records, 'record')} to ${kind} ${as}`)
+  } finally {
+    await opened.end()
+  }
+}
+
+async function restore(file: string, options: RestoreArguments): Promise<void> {
+  const { data, newId, check, json } = options
+  const kind = (['queue', 'topic', 'log'] as const).find((each) => options[each] !== undefined)
+  if (kind !== undefined) return restorePart(file, kind, options)
+  const stray = (['as', 'namespace'] as const).find((each) => options[each] !== undefined)
+  if (stray !== undefined)
+    throw new GrapevineError('InvalidOption', `--${stray} needs --queue, --topic or --log`, { option: stray })
   const signal = stopSignal()
   const info = check
     ? await verifyBackup({ file, signal })
@@ -101,6 +155,7 @@ async function restore(file: string, { data, newId, check, json }: RestoreArgume
     note(`Start the peer with ${upIn(data)} and its previous options.`)
     note('If you restore a majority of the peers, run `grapevine log recover` when all of them are running.')
   }
+  if (check) tellMissing(info.missing ?? [])
 }
 
 function describe({ peer, name, time, bytes }: BackupInfo): string {

@@ -8,6 +8,7 @@ import type { ChaosEvent, DevCluster, DevOptions, Fault } from '../../node/testi
 import { atLeastOne, count, folder } from '../argument.ts'
 import { definitionsDescription, readDefinitions } from '../definitions.ts'
 import { environmentWith, runChild } from '../dev/child.ts'
+import type { Login } from '../login.ts'
 import { withRunningApi } from '../open.ts'
 import { note, paint, tell, tellIfUnexpected, writeJson } from '../output.ts'
 import { serving } from '../serve.ts'
@@ -136,7 +137,9 @@ const restartMs = 10_000
 /** Rejects with `ApiFailed`. */
 async function postToDev(api = '127.0.0.1:7400', path: string): Promise<void> {
   const failure = (why: string, status = 0, cause?: unknown) => new GrapevineError('ApiFailed', why, { status }, cause)
-  const post = async ({ token }: { token: string }): Promise<Response> => {
+  const post = async (login: Login): Promise<Response> => {
+    if (!('token' in login)) throw failure('this command needs the token of the cluster, and takes no user', 401)
+    const { token } = login
     // Under `dev --chaos`, the peer may be starting again.
     for (const end = Date.now() + (api === process.env.GRAPEVINE_API ? restartMs : 0); ; await sleep(200)) {
       try {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { Finding } from '../../node/base/diagnosis/diagnosis.ts'
+import { duration } from '../argument.ts'
 import { diagnose } from '../doctor/diagnose.ts'
 import { examine, type Target } from '../doctor/examine.ts'
 import { cellOf, paint, write, writeJson } from '../output.ts'
@@ -15,12 +16,17 @@ export function addDoctor(program: Command): void {
       '--api <host:port>',
       'the address of the local API of the peer. The token is read from GRAPEVINE_TOKEN or the data directory',
     )
+    .option('--stuck-after <duration>', 'report a backlog whose oldest message has this age (default: 1m)', duration)
     .option('--json', 'print the findings as JSON')
     .action(doctor)
 }
 
-async function doctor({ json, ...target }: Target & { json?: boolean }): Promise<void> {
-  const findings = diagnose(await examine(target))
+async function doctor({
+  json,
+  stuckAfter,
+  ...target
+}: Target & { json?: boolean; stuckAfter?: number }): Promise<void> {
+  const findings = diagnose({ ...(await examine(target)), stuckMs: stuckAfter })
   if (json) await writeJson(findings)
   else if (findings.length === 0) await write(`${paint('green', 'Nothing is wrong.')}\n`)
   else for (const finding of findings) await write(textOf(finding))

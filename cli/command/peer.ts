@@ -1,7 +1,9 @@
-import { period } from '../argument.ts'
+import { Option } from 'commander'
+import { period, size } from '../argument.ts'
 import type { Noun, Verb } from '../noun.ts'
 import { create } from '../peer/create.ts'
 import { remove } from '../peer/delete.ts'
+import { rebalance } from '../peer/rebalance.ts'
 import { list, show } from '../peer/show.ts'
 
 const peerArgument = 'the name of the peer, its id, or the last six characters of its id'
@@ -40,5 +42,25 @@ export const peer: Noun = {
       define: (command) => command.argument('<name>', 'the name of the new peer').action(create),
     },
     delete: deletePeer('deleted'),
+    rebalance: {
+      description:
+        'Spread the replicas and leaders of logs, and of queues on logs, evenly over the running members. The moves continue if the command or any peer stops.',
+      define: (command) =>
+        command
+          .option('--dry-run', 'only show the plan')
+          .option('--rate <size>', 'the average bytes per second to copy, for the whole cluster (default: 32MiB)', size)
+          .option('--no-wait', 'exit when the plan is stored')
+          .option('--timeout <duration>', 'how long to wait for the moves (default: 1h)', period)
+          .addOption(new Option('--cancel', 'withdraw the unfinished moves').conflicts(['rate', 'timeout']))
+          .addOption(
+            new Option('--status', 'only show the load of each member and the unfinished moves').conflicts([
+              'dryRun',
+              'rate',
+              'timeout',
+              'cancel',
+            ]),
+          )
+          .action(rebalance),
+    },
   },
 }

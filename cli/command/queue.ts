@@ -67,6 +67,10 @@ export const queue: Noun = {
             .option('--wait <duration>', 'how long to wait for the first message (default: do not wait)', period)
             .addOption(where())
             .option('--ack', 'acknowledge each message as soon as it is printed'),
+          {
+            visibility:
+              "how long these messages stay hidden from other consumers (default: the queue's visibility timeout)",
+          },
         ).action(receive),
     },
     ack: { description: 'Acknowledge, requeue or reject received messages.', define: defineAck },
@@ -85,7 +89,8 @@ export const queue: Noun = {
           .action(browse),
     },
     purge: {
-      description: 'Remove all messages from a queue. Asks for confirmation on a terminal, but not in a script.',
+      description:
+        'Remove all messages from a queue. Refuses a topic. Asks for confirmation on a terminal, but not in a script.',
       define: (command) =>
         onQueue(command)
           .option('--keep-in-flight', 'do not remove messages that were delivered and are still unacknowledged')

@@ -179,12 +179,7 @@ async function wishOf({ peers, seconds, faults, workload, real, damage, draw }: 
   const wanted =
     named === undefined ? (real ? kinds : undefined) : named === 'none' ? 'none' : listOf('faults', named, kinds)
   // These workloads need a simulated run, because only there can the checker see what each peer knows of deletions.
-  const possible = real
-    ? workloadKinds.filter(
-        (kind) =>
-          !['deletion', 'log', 'names', 'gateways', 'selectors', 'commits', 'kafka', 'mqtt', 'sharing'].includes(kind),
-      )
-    : workloadKinds
+  const possible = real ? workloadKinds.slice(0, workloadKinds.indexOf('deletion')) : workloadKinds
   const usual = real ? { peers: realPeers, workload: realWorkload } : {}
   return {
     peers: peers ?? usual.peers,

@@ -2,6 +2,7 @@ import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
+import { kindOf, LogLimit } from '../../node/base/diagnosis/diagnosis.ts'
 import {
   createPeer,
   decodeInvite,
@@ -47,6 +48,8 @@ interface UpOptions extends PlaceOptions {
   expectPeers?: number
   neverAlone?: boolean
   neverDrop?: boolean
+  minFreeDisk?: number
+  maxMemory?: number
   strict?: boolean
   definitions?: string
   monitor?: string
@@ -55,6 +58,8 @@ interface UpOptions extends PlaceOptions {
   users?: string
   tokenKey?: string
   pulsarMaxMessage?: number
+  mqttSessionExpiry?: number
+  mqttMaxBacklog?: number
   kafkaAdvertise?: string
   kafkaPartitions?: number
   kafkaAutoCreate: boolean
@@ -72,6 +77,8 @@ interface Ready {
   id: string
   addresses: string[]
   api: string
+  /** The URL of the API and the console for other machines. */
+  remote?: string
   page: string
   data: string | null
   mesh: PeerStatus['mesh']
@@ -123,6 +130,16 @@ export function addUp(program: Command): void {
       '--never-drop',
       'keep the unacknowledged messages of all queues and durable subscribers despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
     )
+    .option(
+      '--min-free-disk <size>',
+      'block publishers while the disk has less free space (default: 256MiB, or a tenth of a smaller disk)',
+      size,
+    )
+    .option(
+      '--max-memory <size>',
+      "block publishers while the process uses more memory (default: 80 % of the container's or the machine's memory)",
+      size,
+    )
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
     .option(
       '--max-age <duration>',
@@ -144,7 +161,7 @@ export function addUp(program: Command): void {
     )
     .option(
       '--api <host:port>',
-      'the address on which the local API listens. An address other than loopback must end with `?plain` (default: the port of the previous run, or a free port)',
+      'the address of the API and the web console. An address other than loopback uses TLS and needs --tls-cert, unless it ends with `?plain`. `?tls` asks for TLS on loopback (default: on loopback, the port of the previous run, or a free port)',
     )
     .option('--definitions <file>', definitionsDescription)
     .option('--tracing', 'create OpenTelemetry spans. To export them, load an OpenTelemetry SDK with `node --import`')
@@ -184,13 +201,24 @@ export function addUp(program: Command): void {
       "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",
     )
     .option('--pulsar-max-message <size>', "the largest message of Pulsar's clients (default and at most: 5MiB)", size)
-    .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve opens (PEM)')
+    .option(
+      '--mqtt-session-expiry <duration>',
+      "end an MQTT session that has been offline for this long, such as 7d, even if its client asked for more. The session's messages are lost (default: no limit)",
+      age,
+    )
+    .option(
+      '--mqtt-max-backlog <n>',
+      "end an offline MQTT session when more messages than this wait for it. The session's messages are lost (default: no limit)",
+      atLeastOne,
+    )
+    .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve and --api open (PEM)')
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
     .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')
     .addOption(
-      new Option('--log <level>', 'write diagnostic messages of this level to stderr')
-        .choices(['silent', 'error', 'warn', 'info', 'debug'])
-        .default('silent'),
+      new Option(
+        '--log <level>',
+        'write diagnostic messages of this level to stderr, as JSON lines (default: warn)',
+      ).choices(['silent', 'error', 'warn', 'info', 'debug']),
     )
     .option('--json', 'print a `ready` event and then all events of the peer as JSON lines')
     .action(up)
@@ -201,6 +229,7 @@ async function up(options: UpOptions): Promise<void> {
   const listeners = withDefaults(options.serve ?? [], {
     ...servingOptionsOf(options),
     ...kafkaOptionsOf(options),
+    ...mqttOptionsOf(options),
     maxMessageBytes: options.pulsarMaxMessage,
   })
   const asked = options.ephemeral ? null : resolve(options.data ?? defaultFolder())
@@ -218,13 +247,14 @@ async function up(options: UpOptions): Promise<void> {
     if (file !== undefined) await started(applyAtStart(peer, file), stop)
     for (const listener of listeners) served.set(listener, await serve(peer, listener))
     // These open last, because their answers tell `grapevine wait` and probes that the peer is ready.
-    gateway = await openApi(peer, data, options.api)
+    gateway = await openApi(peer, data, options.api, servingOptionsOf(options).tls)
     if (options.monitor !== undefined) monitor = await startMonitor({ peer, listen: options.monitor })
     const serves = Object.fromEntries([...served].map(([listener, { endpoint }]) => [labelOf(listener), endpoint]))
     const ready = {
       id,
       addresses,
       api: gateway.address,
+      remote: gateway.remote,
       page: gateway.link(),
       data,
       mesh,
@@ -281,6 +311,14 @@ function kafkaOptionsOf(options: UpOptions): Pick<ListenerOptions, 'advertise' |
   return { advertise, partitions, autoCreate }
 }
 
+/** Throws `InvalidOption`. */
+function mqttOptionsOf(options: UpOptions): Pick<ListenerOptions, 'sessionExpiryMs' | 'maxBacklog'> {
+  const { mqttSessionExpiry: sessionExpiryMs, mqttMaxBacklog: maxBacklog } = options
+  if ((sessionExpiryMs ?? maxBacklog) !== undefined && !options.serve?.some(({ protocol }) => protocol === 'mqtt'))
+    throw new GrapevineError('InvalidOption', 'the --mqtt options need --serve mqtt', { option: 'serve' })
+  return { sessionExpiryMs, maxBacklog }
+}
+
 function start(data: string | null, options: UpOptions, stop: AbortSignal): Promise<Peer> {
   const { name, carry, changeMesh, keep, expectPeers, log, maxAge, maxBytes, syncEvery, tracing } = options
   const settings: PeerOptions = {
@@ -292,13 +330,17 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     expectPeers,
     neverAlone: options.neverAlone,
     neverDrop: options.neverDrop,
+    minFreeBytes: options.minFreeDisk,
+    maxMemoryBytes: options.maxMemory,
     strict: options.strict,
     name,
     zone: options.zone,
     announce: options.announce,
     syncEveryMs: syncEvery,
     retention: { maxAgeMs: maxAge, maxBytes },
-    logLevel: log,
+    logLevel: log ?? 'warn',
+    // Without --json, `follow` writes the events to stderr as sentences.
+    logEvents: log !== undefined || options.json === true,
     tracing,
   }
   // Waiting is pointless if a running peer holds the directory. If `peer.json` has our own process id, the file is
@@ -314,11 +356,16 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
 }
 
 async function follow(events: AsyncIterable<PeerEvent>, json: boolean, onRemoved: () => void): Promise<void> {
+  const limit = new LogLimit()
   for await (const event of events) {
     const { type, ...rest } = event
     if (type === 'removed') onRemoved()
     if (json) await writeJson({ event: type, ...rest })
-    else (everyday.has(type) ? note : tell)(sentenceOf(event))
+    else if (everyday.has(type)) note(sentenceOf(event))
+    else {
+      const skipped = limit.admit(kindOf(rest as object, type), event.time)
+      if (skipped !== undefined) tell(sentenceOf(event) + (skipped === 0 ? '' : ` (${skipped} more were left out)`))
+    }
   }
 }
 
@@ -332,7 +379,7 @@ async function tellUnreached(peer: Peer, stop: AbortSignal): Promise<void> {
 }
 
 function greet(
-  { id, addresses, api, page, data, mesh, monitor, serves = {} }: Ready,
+  { id, addresses, api, remote, page, data, mesh, monitor, serves = {} }: Ready,
   token: string,
   isDefault: boolean,
 ): void {
@@ -343,6 +390,7 @@ function greet(
   note(`  cluster ${mesh === 'secret' ? 'only peers with the same secret' : 'open to all peers without a secret'}`)
   note(`  api     ${api}`)
   note(`  console ${paint('cyan', page)}`)
+  if (remote !== undefined) note(`  remote  ${remote}`)
   if (monitor !== undefined) note(`  monitor http://${monitor}/metrics`)
   for (const [name, endpoint] of Object.entries(serves)) note(`  ${name.padEnd(7)} ${endpoint}`)
   const flag = data === null ? ` --api ${api}` : isDefault ? '' : ` --data ${shellWord(data)}`

@@ -4,7 +4,8 @@ import { clearPermissions, create, remove, set, setPassword, setPermissions } fr
 import { list, show } from '../user/show.ts'
 
 const sqs = 'store the password unhashed on all peers, so that it also works as an SQS secret key'
-const administrator = "let the user manage all namespaces through RabbitMQ's management API and Pulsar's admin API"
+const administrator = 'let the user manage all namespaces through the HTTP API, the web console and the admin APIs'
+const readOnly = 'let the user see the state of the whole cluster, but no messages, and change nothing'
 
 /** `jsonKey` is the key under which `--json` prints the name. The old spelling has another key. */
 export function deleteUser(jsonKey: 'deleted' | 'removed'): Verb {
@@ -33,18 +34,21 @@ export const user: Noun = {
         command
           .argument('<name>', 'the name of the new user')
           .option('--administrator', administrator)
+          .option('--read-only', readOnly)
           .option('--sqs', sqs)
           .option('--no-password', 'create a user who logs in only with a certificate')
           .action(create),
     },
     set: {
       description:
-        'Grant or revoke the administrator role. `user password` and `user set-permissions` change the other settings of a user.',
+        'Grant or revoke the administrator role or the read-only role. `user password` and `user set-permissions` change the other settings of a user.',
       define: (command) =>
         command
           .argument('<user>')
           .option('--administrator', administrator)
-          .option('--no-administrator', 'revoke the access to both APIs')
+          .option('--no-administrator', 'revoke the administrator role')
+          .option('--read-only', readOnly)
+          .option('--no-read-only', 'revoke the read-only role')
           .action(set),
     },
     delete: deleteUser('deleted'),

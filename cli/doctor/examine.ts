@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gatherFacts } from '../../node/base/diagnosis/diagnosis.ts'
 import { connectPeer, isError, type Peer } from '../../node/index.ts'
-import { defaultFolder, lastIn, tokenIn } from '../folder.ts'
+import { defaultFolder, lastIn } from '../folder.ts'
+import { type Login, loginAt } from '../login.ts'
 import type { Examination } from './diagnose.ts'
 import type { Place } from './place.ts'
 
@@ -21,8 +22,7 @@ export async function examine({ api, data }: Target): Promise<Examination> {
   if (api === undefined && last === undefined)
     return { place: { kind: existsSync(folder) ? 'ended' : 'unused', folder }, at: at() }
   const address = api ?? last?.api ?? ''
-  const token = process.env.GRAPEVINE_TOKEN || (await tokenIn(folder)) || ''
-  const reached = await reach(address, token)
+  const reached = await reach((await loginAt(address, folder)) ?? { api: address, token: '' })
   if ('kind' in reached) {
     if (reached.kind !== 'unreachable' || last === undefined) return { place: reached, at: at() }
     const { pid, isAlive } = last
@@ -41,9 +41,10 @@ function foreignPlace(error: unknown): Place {
   throw error
 }
 
-async function reach(api: string, token: string): Promise<Peer | Place> {
+async function reach(login: Login): Promise<Peer | Place> {
+  const { api } = login
   try {
-    const peer = await Promise.race([connectPeer({ api, token }), late(answerMs)])
+    const peer = await Promise.race([connectPeer(login), late(answerMs)])
     return peer ?? { kind: 'unreachable', api }
   } catch (error) {
     if (isError(error, 'ApiFailed') && [401, 403].includes(error.data.status)) return { kind: 'locked', api }

@@ -6,7 +6,7 @@ import { reportRedriven } from '../group/records.ts'
 import { jsonLine } from '../json-line.ts'
 import { withPeer } from '../open.ts'
 import { countOf, newline, note, write, writeJson } from '../output.ts'
-import { type ByteQueue, isKnown, isQueue, openQueue, type QueueCommandOptions, withQueue } from './open.ts'
+import { type ByteQueue, isQueue, openQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
 export async function browse(name: string, options: QueueCommandOptions & BrowseOptions): Promise<void> {
   await withQueue(name, options, async (queue) => {
@@ -23,16 +23,15 @@ export async function purge(
   const { keepInFlight, yes } = options
   const question = { verb: 'purge', object: 'the queue', declined: 'nothing was removed' }
   await withPeer(options, async ({ peer }, stop) => {
-    if (!(await isKnown(peer, name, stop))) throw notFound('queue', name)
-    // A script is not asked, because scripts that were written for released versions purge without `--yes`.
-    const asks = !yes && canAsk()
-    const isTopic = !yes && !(await discover(async () => (await isQueue(peer, name)) || undefined, stop))
-    const warning = `${name} is a topic, or a queue that has never had a consumer, and a purge deletes its records`
-    // Ask before opening the queue, because opening turns a topic into a queue.
-    if (isTopic && asks && !(await mayLose({ reasons: [warning], yes, stop }, question))) return
-    if (isTopic && !asks) note(`warning: ${warning}`)
+    // Check before opening the queue, because opening turns a topic into a queue.
+    if (!(await discover(async () => (await isQueue(peer, name)) || undefined, stop))) {
+      if (!(await peer.topics()).some((topic) => topic.name === name)) throw notFound('queue', name)
+      const sentence = `${name} is a topic, not a queue, so nothing was removed. If it is a queue of an earlier release that has never had a consumer, run \`grapevine queue create ${name}\` first`
+      throw new GrapevineError('InvalidOption', sentence, { option: 'queue' })
+    }
     const queue = await openQueue(peer, name, {})
-    if (asks && !isTopic) {
+    // A script is not asked, because scripts that were written for released versions purge without `--yes`.
+    if (!yes && canAsk()) {
       const { records, inFlight } = await queue.stats()
       const count = keepInFlight ? records - inFlight : records
       const reasons = count === 0 ? [] : [`this removes ${countOf(count, 'message')} from queue ${name}`]

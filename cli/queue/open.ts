@@ -80,7 +80,7 @@ export async function isQueue(peer: Peer, name: string): Promise<boolean> {
 }
 
 /** Whether a topic or queue has this name. Waits a while, because another peer may have just created the queue. */
-export async function isKnown(peer: Peer, name: string, stop: AbortSignal): Promise<boolean> {
+async function isKnown(peer: Peer, name: string, stop: AbortSignal): Promise<boolean> {
   const end = Date.now() + discoveryMs
   for (let isFirst = true; !stop.aborted; isFirst = false) {
     if ((await peer.topics()).some((topic) => topic.name === name)) return true

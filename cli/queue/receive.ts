@@ -15,7 +15,7 @@ export async function receive(
   name: string,
   options: QueueCommandOptions & { max: number; wait?: number; ack?: boolean; where?: string },
 ): Promise<void> {
-  const { max, wait = 0, ack = false, json, where } = options
+  const { max, wait = 0, ack = false, json, where, visibility } = options
   let got = 0
   const act = async (queue: ByteQueue, opened: Opened, stop: AbortSignal) => {
     if (!ack && opened.kind !== 'running') {
@@ -28,6 +28,7 @@ export async function receive(
       throw error
     })
     got = records.length
+    if (visibility !== undefined && !ack) await Promise.all(records.map((record) => record.extend(visibility)))
     const acks: Promise<void>[] = []
     try {
       for (const record of records) {
@@ -47,7 +48,7 @@ export async function receive(
       await Promise.all(acks)
     }
   }
-  await withQueue(name, options, act, { creates: true, isPatient: wait > 0 })
+  await withQueue(name, { ...options, visibility: undefined }, act, { creates: true, isPatient: wait > 0 })
   if (got > 0) return
   note('no message was available')
   process.exitCode = 1

@@ -4,13 +4,13 @@ import type { GroupSettings, QueueRules } from '../../node/index.ts'
 import { count, period, size } from '../argument.ts'
 import { addRuleOptions } from './rules.ts'
 
+const queueVisibility =
+  "set the queue's visibility timeout: how long a consumer has to acknowledge a message before it is redelivered (default for a new queue: 30s). The new value stays in effect for all consumers"
+
 /** Adds the settings that commands which send and receive also accept. A given setting changes the queue. */
-export function addBasicSettings(command: Command, { isHidden = false } = {}): Command {
+export function addBasicSettings(command: Command, { isHidden = false, visibility = queueVisibility } = {}): Command {
   const settings = [
-    new Option(
-      '--visibility <duration>',
-      "set the queue's visibility timeout: how long a consumer has to acknowledge a message before it is redelivered (default for a new queue: 30s). The new value stays in effect for all consumers",
-    ).argParser(period),
+    new Option('--visibility <duration>', visibility).argParser(period),
     new Option(
       '--max-receives <n>',
       'set how many times the queue delivers a message before it becomes a dead letter, or 0 for no limit (default for a new queue: 5)',

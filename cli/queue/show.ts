@@ -1,15 +1,35 @@
 /** `grapevine queue list` and `grapevine queue show`. */
-import type { Peer, QueueSummary } from '../../node/index.ts'
+import { consumerText, durationText } from '../../node/base/diagnosis/diagnosis.ts'
+import { expecting } from '../../node/base/tasks.ts'
+import { type InventoryQueue, limits, type Peer, type QueueSummary } from '../../node/index.ts'
 import { matchText } from '../exchange/show.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
-import { table, write, writeJson } from '../output.ts'
+import { peerText, table, tell, write, writeJson } from '../output.ts'
 import { withExistingQueue } from './open.ts'
 import { changeRules } from './rules.ts'
 import { orderOf, settingRows } from './settings.ts'
 
 export async function list(options: PlaceOptions): Promise<void> {
-  const queues = await withPeer(options, ({ peer }) => peer.queues())
+  const queues = await withPeer(options, ({ peer }) => withAllCounts(peer, options.namespace))
   await (options.json ? writeJson(queues) : write(queueTable(queues)))
+}
+
+/** A peer counts only the queues that it stores. The inventory has the counts of the others. */
+async function withAllCounts(peer: Peer, namespace: string | undefined): Promise<QueueSummary[]> {
+  const queues = await peer.queues()
+  if (queues.length >= limits.groupsListedMax) tell('this list is cut short: `grapevine inventory queues` lists all')
+  if (queues.every(({ ready, dead }) => ready !== undefined && dead !== undefined)) return queues
+  const all = await inventoryOf(peer, namespace)
+  return queues.map((queue) => {
+    const { backlog, ready, deadLetters } = all.get(queue.name) ?? {}
+    return { ...queue, records: queue.records ?? backlog, ready: queue.ready ?? ready, dead: queue.dead ?? deadLetters }
+  })
+}
+
+/** Keyed by the names that the command uses. Empty for a peer of an earlier release, which has no inventory. */
+async function inventoryOf(peer: Peer, namespace: string | undefined): Promise<Map<string, InventoryQueue>> {
+  const { queues = [] } = (await peer.inventory({ namespace }).catch(expecting('ApiFailed'))) ?? {}
+  return new Map(queues.map((queue) => [namespace === undefined ? queue.storedName : queue.name, queue]))
 }
 
 export function queueTable(queues: readonly Omit<QueueSummary, 'members'>[]): string {
@@ -23,11 +43,14 @@ export async function show(name: string, options: PlaceOptions): Promise<void> {
   await withExistingQueue(name, options, async (queue, { peer }) => {
     const [stats, rules, bindings] = [await queue.stats(), await changeRules(queue, {}), await bindingsOf(peer, name)]
     if (options.json) return writeJson({ ...stats, rules, bindings })
+    const { oldestAgeMs, consumers = [] } = (await inventoryOf(peer, options.namespace)).get(name) ?? {}
     const rows = [
       ['ready', String(stats.ready)],
       ['in flight', String(stats.inFlight)],
       ['delayed', String(stats.delayed)],
       ['dead', String(stats.dead)],
+      ...(oldestAgeMs === undefined ? [] : [['oldest', durationText(oldestAgeMs)]]),
+      ...consumers.map((each) => ['consumer', consumerText(each, peerText({ id: each.peer }))]),
       ...settingRows({ ...stats.settings, ...rules }),
       ...bindings.map((binding) => [`bound to ${binding.exchange}`, matchText(binding) || '-']),
     ]

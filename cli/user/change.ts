@@ -8,23 +8,31 @@ import { existingUser } from './show.ts'
 interface Options extends PlaceOptions, Partial<Rights> {
   password: boolean
   administrator?: boolean
+  readOnly?: boolean
   sqs?: boolean
   namespace: string
 }
 
 export async function create(name: string, options: Options): Promise<void> {
-  const { administrator, sqs } = options
+  const { administrator, readOnly, sqs } = options
   const password = options.password ? await readPassword() : undefined
-  const done = `created user ${name}: grant permissions with \`grapevine user set-permissions\``
-  await change(name, options, done, (users) => users.add(name, { password, administrator, sqs }))
+  const done = `created user ${name}${readOnly ? '' : ': grant permissions with `grapevine user set-permissions`'}`
+  await change(name, options, done, (users) => users.add(name, { password, administrator, readOnly, sqs }))
 }
 
 export async function set(name: string, options: Options): Promise<void> {
-  const { administrator } = options
-  if (administrator === undefined)
-    throw new GrapevineError('InvalidOption', 'give --administrator or --no-administrator', { option: 'administrator' })
-  const done = `${name} is ${administrator ? 'now' : 'no longer'} an administrator`
-  await change(name, options, done, (users) => users.setAdministrator(name, administrator))
+  const { administrator, readOnly } = options
+  if ((administrator ?? readOnly) === undefined || (administrator && readOnly)) {
+    const sentence = 'give --administrator or --no-administrator, or --read-only or --no-read-only, but not both roles'
+    throw new GrapevineError('InvalidOption', sentence, { option: 'administrator' })
+  }
+  const said = (has: boolean | undefined, role: string) =>
+    has === undefined ? [] : `${has ? 'now' : 'no longer'} ${role}`
+  const done = `${name} is ${[said(administrator, 'an administrator'), said(readOnly, 'read-only')].flat().join(' and ')}`
+  await change(name, options, done, async (users) => {
+    if (administrator !== undefined) await users.setAdministrator(name, administrator)
+    if (readOnly !== undefined) await users.setReadOnly(name, readOnly)
+  })
 }
 
 export async function remove(name: string, options: Options, jsonKey: string): Promise<void> {

@@ -32,6 +32,7 @@ function rowsOf(user: UserSummary): string[][] {
     user.hasPassword ? 'password' : 'certificate',
     user.sqs && 'sqs',
     user.administrator && 'administrator',
+    user.readOnly && 'read-only',
   ]
   const rights = user.rights.length > 0 ? user.rights : [{ namespace: '', configure: '', write: '', read: '' }]
   return rights.map(({ namespace, configure, write, read }) => [

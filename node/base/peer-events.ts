@@ -20,15 +20,28 @@ export class PeerEvents {
   readonly #ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter'>
   /** The cause and the time of the last failed disk write. */
   #refused: { by: 'full' | 'failing'; at: number } | undefined
+  #endLowOnDisk: (() => void) | undefined
 
   constructor(ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter'>) {
     this.#ports = ports
   }
 
-  /** `full` or `failing` if a disk write has failed recently, and `open` otherwise. */
+  /** `full` below the watermark. Otherwise `full` or `failing` if a disk write has failed recently, or `open`. */
   get storage(): 'open' | 'full' | 'failing' {
+    if (this.#endLowOnDisk !== undefined) return 'full'
     const { by = 'open', at = 0 } = this.#refused ?? {}
     return this.#ports.clock.now() - at < limits.storageFullMs ? by : 'open'
+  }
+
+  /** Call this with the free space when it falls below the watermark, and with undefined when it has recovered. */
+  setLowOnDisk(space: { freeBytes: number; freeBytesMin: number } | undefined): void {
+    this.#endLowOnDisk?.()
+    this.#endLowOnDisk = undefined
+    if (this.#refused?.by === 'full') this.#refused = undefined
+    if (space === undefined) return
+    const [free, min] = [space.freeBytes, space.freeBytesMin].map((bytes) => `${(bytes / 2 ** 20).toFixed(1)} MiB`)
+    const reason = `The disk has ${free} free, below its watermark of ${min}. Publishers are blocked, and consumers go on. Consume or delete messages, or free some space.`
+    this.#endLowOnDisk = this.onLimit('diskFreeBytesMin', reason)
   }
 
   /** Yields events for internal listeners. The buffered start-up events remain available to the application. */
@@ -89,6 +102,7 @@ export class PeerEvents {
     const { meter, log } = this.#ports
     this.stream.emit(event)
     meter?.happened(event.type)
+    if (event.type === 'changed') log.info(event, event.type)
     if (!isTrouble.has(event.type)) return
     this.troubles.push(event)
     if (this.troubles.length > limits.troublesMax) {

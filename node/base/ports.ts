@@ -7,12 +7,10 @@ import type { WebSocketsComponents } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { AbstractLevel } from 'abstract-level'
 import type { Libp2pOptions } from 'libp2p'
-import type { Logger } from 'pino'
 import type { Tasks } from './tasks.ts'
 import type {
+  ClusterInventory,
   FriendStatus,
-  GroupStatus,
-  LogGroupStatus,
   PeerEvent,
   PeerId,
   PeerStatus,
@@ -97,8 +95,17 @@ export interface Disk {
   list(folder: string): Promise<string[]>
   /** Removes a file or a whole directory, if it exists. */
   remove(path: string): Promise<void>
-  /** Returns the free space of the file system. Only a real disk has this method. */
-  freeBytes?(): Promise<number>
+  /** Missing if the space is not limited by a file system. */
+  readonly room?: DiskRoom | undefined
+}
+
+/** The free space of a disk, and the reserve that a peer keeps for the time when the disk is full. */
+export interface DiskRoom {
+  measure(): Promise<{ freeBytes: number; totalBytes: number }>
+  /** Releases at least `bytes` of the reserve, but keeps `keptBytes`. Resolves with false if nothing was released. */
+  spendReserve(bytes: number, keptBytes: number): Promise<boolean>
+  /** Brings the reserve closer to this size, as far as the free space allows. Never rejects. */
+  keepReserve(bytes: number): Promise<void>
 }
 
 /** The database for a peer's metadata, such as subscription cursors and known peers. Its contents can be rebuilt. */
@@ -140,11 +147,9 @@ export interface Snapshot {
   topics: TopicStatus[]
   /** The under-replicated objects. Omits log partitions of which this peer has no replica. */
   shortfalls: Shortfall[]
-  /** The groups that have a consumer on this peer. */
-  groups: GroupStatus[]
-  /** The groups of Kafka clients, if this peer is their coordinator. */
-  logGroups: Pick<LogGroupStatus, 'log' | 'name' | 'lag' | 'members'>[]
-  queues: { name: TopicName; ready: number; inFlight: number; delayed: number }[]
+  /** The slots that this peer holds in each group that is open on it. */
+  slots: { topic: TopicName; group: string; held: number }[]
+  inventory: Omit<ClusterInventory, 'schemas' | 'connections'>
 }
 
 /** A peer starts with `Ports<Timers>`, and adds its own tasks to the clock. */
@@ -161,9 +166,13 @@ export interface Ports<C extends Timers = Clock> {
   network(prologue: Uint8Array): NetworkParts
   /** Without this port, the peer neither uses nor offers relays. */
   wideArea?: WideArea
-  log: Pick<Logger, 'info' | 'warn'>
+  log: Record<'info' | 'warn', (fields: object, message: string) => void>
   /** Whether the CPU has been busy recently, so that incoming messages may have been delayed. Default: always false. */
   isBusy?(): boolean
+  /** Counts the open files and sockets of the process. Resolves with undefined if the system does not tell. */
+  openFiles?(): Promise<{ used: number; max: number } | undefined>
+  /** Returns the share of the time since the last call in which the event loop was busy. */
+  load?: (() => number) | undefined
   /** Returns the memory that the process uses, and the memory that it may use. */
   memory?(): { memoryBytes: number; memoryBytesMax: number }
   meter?: Meter

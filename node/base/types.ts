@@ -1,9 +1,11 @@
 /** Re-exports all public types. Points in time are milliseconds since 1970, unless a name says otherwise. */
+export type * from './types/balance.ts'
 export type * from './types/commit.ts'
 export type * from './types/common.ts'
 export type * from './types/definitions.ts'
 export type * from './types/exchange.ts'
 export type * from './types/group.ts'
+export type * from './types/inventory.ts'
 export type * from './types/log.ts'
 export type * from './types/namespace.ts'
 export type * from './types/peer.ts'

@@ -15,6 +15,7 @@ import {
   type PasswordRecord,
   passwordEntries,
   passwordRecord,
+  type Role,
   rightsEntries,
   rightsRecord,
   scramEntries,
@@ -25,7 +26,7 @@ import {
 /** The data from all registry entries about one user name. The entries can arrive in any order. */
 interface Known {
   account?: Account | undefined
-  administrator?: { readonly time: number; readonly isSet: boolean }
+  administrator?: { readonly time: number; readonly role: Role | undefined }
   password?: { readonly time: number; readonly record: PasswordRecord | undefined }
   readonly scram: Map<string, { readonly time: number; readonly keys: ScramKeys | undefined }>
   readonly rights: Map<string, { readonly time: number; readonly patterns: Record<Right, NamePattern> }>
@@ -42,19 +43,28 @@ export class Account implements User {
   readonly since: number
   readonly #known: Known
   readonly #tenancy: Tenancy
-  readonly #wasAddedAsAdministrator: boolean
+  readonly #firstRole: Role | undefined
 
   constructor(name: string, { time, value }: Entry, known: Known, tenancy: Tenancy) {
     this.name = name
     this.#tenancy = tenancy
-    this.#wasAddedAsAdministrator = parseValue(userRecord, value)?.isAdministrator === true
+    this.#firstRole = parseValue(userRecord, value)
     this.since = time
     this.#known = known
   }
 
   get isAdministrator(): boolean {
+    return this.#role?.isAdministrator === true
+  }
+
+  /** Whether the user may see the state of the whole cluster. The role gives no permission. */
+  get isReadOnly(): boolean {
+    return this.#role?.isReadOnly === true
+  }
+
+  get #role(): Role | undefined {
     const changed = this.#known.administrator
-    return changed !== undefined && changed.time > this.since ? changed.isSet : this.#wasAddedAsAdministrator
+    return changed !== undefined && changed.time > this.since ? changed.role : this.#firstRole
   }
 
   get isRemoved(): boolean {
@@ -104,6 +114,7 @@ export class Account implements User {
     return {
       name,
       administrator: isAdministrator,
+      ...(this.isReadOnly && { readOnly: true }),
       hasPassword: password !== undefined,
       sqs: password?.secret !== undefined,
       rights,
@@ -114,6 +125,10 @@ export class Account implements User {
     const rights = this.#known.rights.get(namespace)
     return rights !== undefined && rights.time > this.since && !this.isRemoved ? rights.patterns : undefined
   }
+}
+
+export function isReadOnly(user: User): boolean {
+  return user instanceof Account && user.isReadOnly
 }
 
 export interface AccountsOptions {
@@ -213,8 +228,7 @@ export class Accounts {
       known.account = entry && value !== '' ? new Account(name, entry, known, this.tenancy) : undefined
     else if (prefix === passwordEntries) known.password = { time, record: parseValue(passwordRecord, value) }
     else if (prefix === scramEntries) known.scram.set(part, { time, keys: parseValue(scramKeys, value) })
-    else if (prefix === administratorEntries)
-      known.administrator = { time, isSet: parseValue(userRecord, value)?.isAdministrator === true }
+    else if (prefix === administratorEntries) known.administrator = { time, role: parseValue(userRecord, value) }
     else {
       const patterns = parseValue(rightsRecord, value)
       if (patterns === undefined) known.rights.delete(part)

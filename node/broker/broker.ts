@@ -25,6 +25,7 @@ import type {
   TopicName,
 } from '../base/types.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../base/wire/namespace.ts'
+import { logTopicOf } from '../base/wire/topic.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
@@ -64,6 +65,7 @@ export class Broker {
   readonly catalog: Catalog
   readonly engines: Engines
   readonly secondDisk: BrokerParts['secondDisk']
+  readonly pressure: BrokerParts['pressure']
   /** Stores the protocol-specific settings of queues, and shares them with all peers. */
   readonly queueRegistry: QueueRegistry
   readonly users: MeshUsers
@@ -89,6 +91,7 @@ export class Broker {
     this.intake = parts.queues.rules.intake
     this.catalog = parts.queues.rules.catalog
     this.secondDisk = parts.secondDisk
+    this.pressure = parts.pressure
     this.engines = parts.queues.engines
     this.queueRegistry = parts.queueRegistry
     this.users = parts.users
@@ -145,6 +148,11 @@ export class Broker {
     if (tenants.size === 1) return first
     const sentence = `user ${user.name} belongs to several tenants, and this protocol cannot choose between them: use one user for each tenant`
     throw new BrokerError('forbidden', { kind: 'namespace', namespace: first, name: first }, sentence)
+  }
+
+  /** Returns the stored name of the log with this id. */
+  logNameOf(id: string): string | undefined {
+    return this.#parts.logs.entries.ofTopic(logTopicOf(id, 0))?.name
   }
 
   /** Opens a scope for the user. Throws `BrokerError` if the user has no permissions in the namespace. */

@@ -8,6 +8,7 @@ import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
 import type { PeerId } from '../base/types.ts'
 import type { Calls, Subject } from '../cluster/members/calls.ts'
+import type { Sink } from './consumer.ts'
 import { type Holder, includes } from './tenancy.ts'
 
 const connectionInfo = z.object({
@@ -108,6 +109,8 @@ export class Connections {
   readonly #options: ConnectionsOptions
   /** This peer's connections whose clients have logged in. The gateways add and remove the entries. */
   readonly open = new Set<OpenConnection>()
+  /** The consumers of queues that those clients have started, with the stored names of the queues. */
+  readonly consumers = new Set<{ readonly queue: string; readonly sink: Pick<Sink, 'holding'> }>()
 
   constructor(options: ConnectionsOptions) {
     this.#options = options
@@ -118,8 +121,8 @@ export class Connections {
         .slice(0, limits.connectionsPageMax)
         .map((connection) => this.#infoOf(connection)),
     )
-    options.calls.serve(countCalls, (name) => this.#countHere({ kind: 'namespace', name }))
-    options.calls.serve(tenantCountCalls, (name) => this.#countHere({ kind: 'tenant', name }))
+    options.calls.serve(countCalls, (name) => this.countHere({ kind: 'namespace', name }))
+    options.calls.serve(tenantCountCalls, (name) => this.countHere({ kind: 'tenant', name }))
     options.calls.serve(userCountCalls, ({ user, what }) => {
       const own = Array.from(this.open, (each) => each.describe()).filter((each) => each.user === user)
       return what === 'connections' ? own.length : own.reduce((sum, { channels }) => sum + channels, 0)
@@ -140,7 +143,7 @@ export class Connections {
 
   /** Counts the connections to a namespace or tenant on this peer and on all peers that respond in time. */
   async count(holder: Holder): Promise<number> {
-    const here = this.#countHere(holder)
+    const here = this.countHere(holder)
     const counts = await this.askOthers(holder.kind === 'tenant' ? tenantCountCalls : countCalls, holder.name)
     return counts.reduce((sum, count) => sum + count, here)
   }
@@ -167,7 +170,7 @@ export class Connections {
     return answers.filter((answer) => answer !== undefined)
   }
 
-  #countHere(holder: Holder): number {
+  countHere(holder: Holder): number {
     const uses = (connection: OpenConnection) =>
       [...(connection.namespaces ?? [connection.describe().namespace])].some((each) => includes(holder, each))
     return [...this.open].filter(uses).length

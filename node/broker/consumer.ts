@@ -46,8 +46,14 @@ export interface Settleable {
   reject(): Promise<void> | void
 }
 
+export interface Connected {
+  describe(): { protocol: string; remoteHost: string; remotePort: number; user: string }
+}
+
 /** The gateway's object that receives a consumer's messages. */
 export interface Sink {
+  /** Describes the consumer for the inventory. A `prefetch` of 0 or `Infinity` means no limit. */
+  holding?(): { connection: Connected; name?: string; prefetch: number; unacknowledged: number }
   /** Whether the client can accept a message now. Call `Consumer.resume` when the result changes. */
   hasRoom(): boolean
   /** For a durable queue: whether the user may read a message. The other messages wait for other consumers. */

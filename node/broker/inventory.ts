@@ -1,73 +1,53 @@
-/** Collects from all peers what each peer knows only of itself. Peers that do not answer in time are left out. */
+/**
+ * The inventory of the cluster. Each peer describes what it stores and serves, and the reader merges those rows. Peers
+ * that do not answer in time are left out. In `inventory/`, `rows.ts` has the rows and `merge.ts` the merged result.
+ */
 import { z } from 'zod'
 import { within } from '../base/async.ts'
 import { limits } from '../base/limits.ts'
-import type { PeerId, QueueSummary } from '../base/types.ts'
+import type { PeerId } from '../base/types.ts'
 import { nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import type { TemporaryQueue } from '../messaging/queue/temporary/queue.ts'
-import { storedBinding } from '../messaging/routing/entries.ts'
 import { type FlowEvent, type FlowKind, flowKinds } from '../messaging/topic/traffic.ts'
-import { type ConnectionsOptions, channelInfo, consumerInfo } from './connections.ts'
-import type { BrokerParts } from './parts.ts'
+import { logGroupRows, partitionRows } from './inventory/logs.ts'
+import { Merger } from './inventory/merge.ts'
+import type { InventoryParts } from './inventory/parts.ts'
+import { peerRow, quotaRows } from './inventory/peer.ts'
+import { consumerRows, queueRows } from './inventory/queues.ts'
+import { ageOf, type Listed, type Listing, type Row, shapes } from './inventory/rows.ts'
+import { sessionRows, topicGroupRows } from './inventory/subscriptions.ts'
 
-export type { FlowEvent, FlowKind }
-
-const count = z.number()
-const shapes = {
-  flows: z.object({ kind: z.enum(flowKinds), name: z.string(), counts: z.record(z.string(), z.tuple([count, count])) }),
-  logFlows: z.object({ name: z.string(), readings: z.record(z.string(), z.tuple([count, count, count])) }),
-  temporaryQueues: z.object({
-    namespace: z.string(),
-    name: z.string(),
-    settings: z.string(),
-    ready: count,
-    inFlight: count,
-    consumers: count,
-  }),
-  storedQueues: z.object({ name: z.string(), ready: count }),
-  temporaryBindings: storedBinding.extend({ namespace: z.string(), name: z.string(), source: z.string() }),
-  channels: channelInfo,
-  consumers: consumerInfo,
-  peers: z.object({
-    upMs: count,
-    isDiskFull: z.boolean(),
-    freeBytes: count.optional(),
-    memoryBytes: count.optional(),
-    memoryBytesMax: count.optional(),
-    connections: count,
-  }),
-}
-type Listing = keyof typeof shapes
-type Row<L extends Listing> = z.infer<(typeof shapes)[L]>
-export type Listed<L extends Listing> = Row<L> & { peer: PeerId }
+export type { FlowEvent, FlowKind, Listed }
 
 const request = z.object({ from: z.int().min(0), name: z.string().optional() })
 
-export interface InventoryOptions
-  extends ConnectionsOptions,
-    Pick<BrokerParts, 'topics' | 'routing' | 'temporary' | 'connections'> {
-  /** Lists the members of the cluster, including the members that are down. */
-  members(): PeerId[]
-  queues(): Promise<QueueSummary[]>
-  describePeer(): Promise<Omit<Row<'peers'>, 'connections'>>
-}
-
 export class Inventory {
-  readonly members: InventoryOptions['members']
-  readonly #options: InventoryOptions
+  readonly merged: Merger
+  /** Each function returns the certificates of one listener. The listeners add and remove the entries. */
+  readonly certificates = new Set<() => Row<'peers'>['expiries']>()
+  readonly #options: InventoryParts
 
-  constructor(options: InventoryOptions) {
-    const { connections, temporary, routing, describePeer } = options
+  constructor(options: InventoryParts) {
+    const { connections, temporary, routing, clock } = options
     this.#options = options
-    this.members = options.members
+    this.merged = new Merger(options, (listing) => this.list(listing))
     this.#serve('flows', (name) => this.#flows(name))
     this.#serve('logFlows', (prefix) => this.#logFlows(prefix))
     this.#serve('channels', () => connections.open.values().flatMap((each) => each.conversation?.channels?.() ?? []))
     this.#serve('consumers', () => connections.open.values().flatMap((each) => each.conversation?.consumers?.() ?? []))
-    this.#serve('peers', async () => [{ ...(await describePeer()), connections: connections.open.size }])
-    this.#serve('storedQueues', async () =>
-      (await options.queues()).flatMap(({ name, ready }) => (ready === undefined ? [] : { name, ready })),
+    this.#serve('peers', async () => {
+      const row = await peerRow(options)
+      const served = new Map([...this.certificates].flatMap((list) => list()).map((each) => [each.name, each]))
+      return [{ ...row, expiries: [...served.values(), ...row.expiries] }]
+    })
+    this.#serve('quotas', () => quotaRows(options))
+    this.#serve('queues', () => queueRows(options))
+    this.#serve('queueConsumers', () => consumerRows(options))
+    this.#serve('partitions', () => partitionRows(options))
+    this.#serve('subscriptions', async () =>
+      (await Promise.all([topicGroupRows(options), logGroupRows(options)])).flat(),
     )
+    this.#serve('sessions', () => sessionRows(options))
     this.#serve('temporaryBindings', () =>
       routing.temporary
         .all()
@@ -78,8 +58,19 @@ export class Inventory {
         ...namesOf(queue),
         settings: queue.about.length < limits.inventoryPageBytes / 4 ? queue.about : '',
         ...queue.counts(),
+        oldestAgeMs: ageOf(queue.nextAt, clock.now()),
       })),
     )
+  }
+
+  /** Whether a member runs an earlier release, whose clients the inventory cannot see. */
+  get isPartial(): boolean {
+    return this.#options.members.outdated().length > 0
+  }
+
+  /** Lists the members of the cluster, including the members that are down. */
+  members(): PeerId[] {
+    return this.#options.members.entries.peers()
   }
 
   /** `name` selects the flows with one stored name, or the flows of logs whose names begin with it. */
@@ -90,7 +81,7 @@ export class Inventory {
       const all: Listed<L>[] = []
       while (all.length < limits.inventoryRowsMax) {
         const ask = (signal: AbortSignal) => calls.call(peer, subject, { from: all.length, name }, signal)
-        const { rows = [], isLast = true } = (await within(clock, limits.connectionsAskMs, ask)) ?? {}
+        const { rows = [], isLast = true } = (await within(clock, limits.inventoryAskMs, ask)) ?? {}
         for (const row of rows) all.push({ ...(row as Row<L>), peer })
         if (isLast || rows.length === 0) break
       }
@@ -100,14 +91,19 @@ export class Inventory {
   }
 
   #serve<L extends Listing>(listing: L, rowsOf: (name?: string) => Iterable<Row<L>> | Promise<Row<L>[]>): void {
+    /** The rows of a listing whose later pages have yet to be asked for. */
+    let paged: { name: string | undefined; all: Row<L>[] } | undefined
     this.#options.calls.serve(subjectOf(listing), async ({ from, name }) => {
+      const all = from > 0 && paged !== undefined && paged.name === name ? paged.all : [...(await rowsOf(name))]
       const rows: Row<L>[] = []
       let bytes = 0
-      for (const row of Iterator.from(await rowsOf(name)).drop(from)) {
+      paged = { name, all }
+      for (const row of all.values().drop(from)) {
         if (bytes > limits.inventoryPageBytes) return { rows, isLast: false }
         rows.push(row)
         bytes += Buffer.byteLength(JSON.stringify(row))
       }
+      paged = undefined
       return { rows, isLast: true }
     })
   }

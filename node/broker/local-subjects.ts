@@ -78,7 +78,7 @@ export class LocalSubjects implements SubjectBackend {
       const expiresAt = expiryOf(session)
       return [
         {
-          name: key.startsWith(ownPrefix) ? key.slice(ownPrefix.length) : key,
+          name: subscriberNameOf(key),
           filters: [...filters.map(({ filter }) => filter), ...queues.map((queue) => this.#queueNameOf(queue))],
           peer: owner?.peer as PeerId | undefined,
           inFlight: held.length,
@@ -137,4 +137,8 @@ export class LocalSubjects implements SubjectBackend {
     )
     return { resume, close: async () => close() }
   }
+}
+
+export function subscriberNameOf(key: string): string {
+  return key.startsWith(ownPrefix) ? key.slice(ownPrefix.length) : key
 }

@@ -13,6 +13,7 @@ import type { Logs } from '../messaging/log/logs.ts'
 import type { PartitionSizes } from '../messaging/log/retention/backlogs.ts'
 import { type AclOperation, clusterName } from './acls.ts'
 import { PartitionGroups } from './log-groups.ts'
+import { PartitionMoves } from './partition-moves.ts'
 import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 
@@ -80,9 +81,14 @@ export class ScopeLogs {
     return this.#logs.backlogs.defaults.set(this.#guard.namespace, settings)
   }
 
-  /** The number of members that can store a replica. */
-  get places(): number {
-    return this.#logs.copies.places
+  /** The running members. */
+  get members(): PeerId[] {
+    return this.#logs.copies.peers
+  }
+
+  /** False if no partition can be short of disk space, so that its leader need not be asked. */
+  get mayLackDisks(): boolean {
+    return this.#logs.mayLackDisks
   }
 
   byId(id: string, right: Wanted): BrokerLog | undefined {
@@ -196,19 +202,6 @@ export class BrokerLog {
     await this.#logs.store(this.#entry, settings)
   }
 
-  /**
-   * Gives partitions more replicas. A count of undefined withdraws that, unless the replicas already vote. Gateways
-   * must offer this method only to administrators.
-   */
-  async addReplicas(counts: ReadonlyMap<number, number | undefined>): Promise<void> {
-    const { settings } = this
-    const moreReplicas = { ...settings.moreReplicas }
-    for (const [number, count] of counts)
-      if (count === undefined) delete moreReplicas[number]
-      else moreReplicas[number] = count
-    await this.#logs.store(this.#entry, { ...settings, moreReplicas })
-  }
-
   /** Resolves with the end offset of each partition. */
   async terminate(): Promise<number[]> {
     this.#require('configure')
@@ -256,21 +249,21 @@ export class BrokerPartition {
     return this.#logs.partition(this.#topic)?.bytes
   }
 
+  get moves(): PartitionMoves {
+    return new PartitionMoves(this.#logs, this.#topic)
+  }
+
   get isOffline(): boolean {
     return this.#logs.isOffline(this.#topic)
   }
 
   /** Returns the leader and the voters, as far as this peer knows them without asking. */
   placement(): { leader: PeerId | undefined; voters: { peer: PeerId; isThere: boolean }[] } {
+    this.#logs.leaders.refresh(this.#topic)
     const voters = this.#logs
       .votersOf(this.#topic)
       .map((voter) => ({ peer: peerOf(voter), isThere: this.#logs.isThere(voter) }))
     return { leader: this.#logs.leaderOf(this.#topic), voters }
-  }
-
-  /** Asks the leader for the voters. Resolves with an empty list if they are unknown. */
-  async voters(): Promise<PeerId[]> {
-    return ((await this.#logs.view(this.#topic))?.voters ?? []).map(peerOf)
   }
 
   append(block: Uint8Array, timeoutMs: number): Promise<number> {

@@ -22,6 +22,7 @@ import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { Inventory } from './inventory.ts'
 import type { Parameters } from './parameters.ts'
 import type { Right, User } from './permissions.ts'
+import type { Pressure } from './pressure.ts'
 import type { MeshSchemas } from './schemas.ts'
 import { includes, type Tenancy } from './tenancy.ts'
 import type { UnmetOptions } from './unmet-options.ts'
@@ -29,6 +30,7 @@ import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
 export interface BrokerParts {
+  readonly pressure: Pressure
   readonly secondDisk: Pick<SecondDisk, 'isMissing'>
   readonly clock: Clock
   readonly random: Random

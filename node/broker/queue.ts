@@ -124,7 +124,7 @@ export class BrokerQueue {
    * cancelled when its user may no longer read the queue.
    */
   async consume(options: ConsumeOptions, sink: Sink): Promise<Consumer> {
-    const { users, clock } = this.#parts
+    const { users, clock, connections } = this.#parts
     let [unwatch, isCancelled] = [() => {}, false]
     const guarded: Sink = {
       hasRoom: () => sink.hasRoom(),
@@ -148,7 +148,17 @@ export class BrokerQueue {
       close().catch(clock.tasks.reporting('close a consumer', brokerErrors))
       guarded.onCancelled()
     }
-    if (!isCancelled) unwatch = users.accounts.watch(check)
+    if (!isCancelled) {
+      const [listed, unwatchRights] = [
+        { queue: this.#guard.storedName('queue', this.name), sink },
+        users.accounts.watch(check),
+      ]
+      connections.consumers.add(listed)
+      unwatch = () => {
+        connections.consumers.delete(listed)
+        unwatchRights()
+      }
+    }
     check()
     return {
       grant: (credit, isFirm) => consumer.grant(credit, isFirm),

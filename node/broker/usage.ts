@@ -4,10 +4,11 @@
  */
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
-import type { Clock, Timer } from '../base/ports.ts'
+import type { Clock, Ports, Timer } from '../base/ports.ts'
 import type { Subject } from '../cluster/members/calls.ts'
 import type { Connections } from './connections.ts'
 import { BrokerError } from './errors.ts'
+import { FairShare } from './fair-share.ts'
 import { type Holder, includes, type Tenancy } from './tenancy.ts'
 
 const storageCalls: Subject<Holder, number> = {
@@ -21,6 +22,7 @@ export interface UsageOptions {
   connections: Pick<Connections, 'serve' | 'askOthers'>
   /** A monotonic clock. */
   clock: Clock
+  load?: Ports['load']
   /** Yields the size of each topic, queue and partition that this peer stores. */
   stored(): Iterable<{ namespace: string; bytes: number }>
 }
@@ -37,17 +39,19 @@ export class Usage {
   /** For each holder, the time at which the rate `max` has paid for all the bytes that its clients have sent. */
   readonly #debts = new Map<string, { max: number; paidAt: number }>()
   readonly #measurements = new Map<string, Measurement>()
+  readonly #fairShare: FairShare
   #isClosed = false
 
   constructor(options: UsageOptions) {
     this.#options = options
+    this.#fairShare = new FairShare(options.clock, options.load)
     options.connections.serve(storageCalls, (holder) => this.#storedHere(holder))
   }
 
   /** Counts bytes that a client has sent. Returns for how many ms the peer must now stop reading from the client. */
-  charge(namespace: string, bytes: number): number {
+  charge(namespace: string, bytes: number, isPublishing = true): number {
     const { tenancy, clock } = this.#options
-    let waitMs = 0
+    let waitMs = isPublishing ? Math.max(0, this.#fairShare.charge(namespace, bytes)) : 0
     for (const allowance of tenancy.allowances(namespace, 'maxBytesPerSecond')) {
       const [key, now] = [keyOf(allowance), clock.now()]
       const [debt, { max }] = [this.#debts.get(key), allowance]
@@ -86,6 +90,7 @@ export class Usage {
 
   close(): void {
     this.#isClosed = true
+    this.#fairShare.close()
     for (const { timer } of this.#measurements.values()) timer?.cancel()
   }
 

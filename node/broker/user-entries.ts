@@ -18,12 +18,14 @@ export const passwordEntries = 'password/'
 export const scramEntries = 'scram/'
 export const rightsEntries = 'rights/'
 /**
- * `administrator/NAME` overrides the flag in `user/NAME`. Rewriting `user/NAME` instead would make that entry newer
+ * `administrator/NAME` overrides the role in `user/NAME`. Rewriting `user/NAME` instead would make that entry newer
  * than the password and the permissions, which would invalidate them.
  */
 export const administratorEntries = 'administrator/'
 
-export const userRecord = z.object({ isAdministrator: z.boolean() })
+/** Earlier releases ignore `isReadOnly`, and see a user without a role and without permissions. */
+export const userRecord = z.object({ isAdministrator: z.boolean(), isReadOnly: z.boolean().optional() })
+export type Role = z.infer<typeof userRecord>
 
 /** `secret` is the plain password. It is stored only for users who may sign SQS requests. */
 export const passwordRecord = z.object({

@@ -18,6 +18,7 @@ import {
   entryNameOf,
   type PasswordRecord,
   passwordEntries,
+  type Role,
   rightsEntries,
   scramEntries,
   userEntries,
@@ -47,6 +48,7 @@ const takesPassword = `takes a text of 1 to ${limits.passwordCharsMax} character
 const userOptions = z.strictObject({
   password: password.optional().describe(takesPassword),
   administrator: flag,
+  readOnly: flag,
   sqs: flag,
 })
 const passwordOptions = z.strictObject({ password: password.describe(takesPassword), sqs: flag })
@@ -73,22 +75,25 @@ export class MeshUsers implements Users {
   async add(name: string, options: UserOptions = {}): Promise<void> {
     checkUserName(name)
     checkObject('options', options)
-    const { password, administrator = false, sqs = false } = checkOptions(userOptions, options, { hidesValues: true })
+    const checked = checkOptions(userOptions, options, { hidesValues: true })
+    const { password, administrator = false, readOnly = false, sqs = false } = checked
+    if (readOnly && administrator) throw invalidOption('readOnly', 'cannot be combined with `administrator`')
     if (sqs && password === undefined) throw invalidOption('sqs', 'needs a password, which is the secret key')
-    await this.#add(name, administrator, password === undefined ? undefined : await this.#recordOf(name, password, sqs))
+    const role = { isAdministrator: administrator, ...(readOnly && { isReadOnly: true }) }
+    await this.#add(name, role, password === undefined ? undefined : await this.#recordOf(name, password, sqs))
   }
 
   /** Like `add`, but takes the hash of the password. Used for importing users whose passwords are unknown. */
   async addHashed(name: string, isAdministrator: boolean, hash: PasswordHash | undefined): Promise<void> {
     checkUserName(name)
-    await this.#add(name, isAdministrator, hash && { hash })
+    await this.#add(name, { isAdministrator }, hash && { hash })
   }
 
   /** Creates the user without a password, unless it exists. */
   async ensure(name: string, isAdministrator: boolean): Promise<void> {
     await this.#ready()
     const account = this.accounts.find(name)
-    if (account === undefined) await this.#create(name, isAdministrator, undefined)
+    if (account === undefined) await this.#create(name, { isAdministrator }, undefined)
     else if (account.isAdministrator !== isAdministrator) await this.setAdministrator(name, isAdministrator)
   }
 
@@ -133,7 +138,7 @@ export class MeshUsers implements Users {
   async setScramKeys(name: string, keys: ReadonlyMap<ScramHash, ScramKeys | undefined>): Promise<void> {
     checkUserName(name)
     await this.#ready()
-    if (this.accounts.find(name) === undefined) await this.#add(name, false, undefined)
+    if (this.accounts.find(name) === undefined) await this.#add(name, { isAdministrator: false }, undefined)
     const after = this.accounts.changedAt(name)
     await Promise.all([...keys].map(([hash, its]) => this.#put(entryNameOf(scramEntries, name, hash), its, after)))
   }
@@ -168,13 +173,29 @@ export class MeshUsers implements Users {
 
   async setAdministrator(name: string, administrator: boolean): Promise<void> {
     if (typeof administrator !== 'boolean') throw invalidArgument('administrator', administrator, 'true or false')
-    const { since } = await this.#find(name)
+    const { since, isReadOnly } = await this.#find(name)
+    if (isReadOnly && !administrator) return
     await this.#put(entryNameOf(administratorEntries, name), { isAdministrator: administrator }, since)
+  }
+
+  /** The role never hides permissions, because earlier releases would ignore the role and honour the permissions. */
+  async setReadOnly(name: string, readOnly: boolean): Promise<void> {
+    if (typeof readOnly !== 'boolean') throw invalidArgument('readOnly', readOnly, 'true or false')
+    const { since, isReadOnly, isAdministrator, namespaces } = await this.#find(name)
+    if (readOnly === isReadOnly) return
+    const grants = [namespaces, this.#grantsTo(name), this.accounts.tenancy.administeredBy(name)].flat()
+    if (readOnly && (isAdministrator || grants.length > 0))
+      throw invalidOption(
+        'readOnly',
+        `needs a user without other rights: first revoke those of ${JSON.stringify(name)}`,
+      )
+    await this.#put(entryNameOf(administratorEntries, name), { isAdministrator: false, isReadOnly: readOnly }, since)
   }
 
   async setRights(name: string, namespace: string, rights: Partial<Rights>): Promise<void> {
     const checked = checkRights(namespace, rights)
-    const { since } = await this.#find(name)
+    const { since, isReadOnly } = await this.#find(name)
+    if (isReadOnly) throw invalidOption('name', `is the read-only user ${JSON.stringify(name)}: first revoke that role`)
     await this.#put(entryNameOf(rightsEntries, name, namespace), checked, since)
   }
 
@@ -224,19 +245,19 @@ export class MeshUsers implements Users {
     return name === '*' ? [] : this.accounts.acls.of(name).filter(({ isAllowed }) => isAllowed)
   }
 
-  async #add(name: string, isAdministrator: boolean, password: PasswordRecord | undefined): Promise<void> {
+  async #add(name: string, role: Role, password: PasswordRecord | undefined): Promise<void> {
     await this.#ready()
     if (this.accounts.find(name) !== undefined)
       throw new GrapevineError('InvalidOption', `the user ${JSON.stringify(name)} already exists`, { option: 'name' })
-    await this.#create(name, isAdministrator, password)
+    await this.#create(name, role, password)
   }
 
-  async #create(name: string, isAdministrator: boolean, password: PasswordRecord | undefined): Promise<void> {
+  async #create(name: string, role: Role, password: PasswordRecord | undefined): Promise<void> {
     const { registry, tell } = this.#options
     // Date the new user after all entries of any earlier user with this name, so that the old password and permissions
     // do not apply to the new user.
     const after = this.accounts.changedAt(name)
-    const user = await registry.put(entryNameOf(userEntries, name), JSON.stringify({ isAdministrator }), after)
+    const user = await registry.put(entryNameOf(userEntries, name), JSON.stringify(role), after)
     await Promise.all([tell(user), password && this.#put(entryNameOf(passwordEntries, name), password, user.time)])
   }
 

@@ -12,6 +12,7 @@ export function remoteUsers(owner: RemoteOwner): Users {
       void (await owner.ask('POST /v1/users/password', { ...checked(options), name, password })),
     setAdministrator: async (name, administrator) =>
       void (await owner.ask('POST /v1/users/set-administrator', { name, administrator })),
+    setReadOnly: async (name, readOnly) => void (await owner.ask('POST /v1/users/set-read-only', { name, readOnly })),
     setRights: async (name, namespace, rights) =>
       void (await owner.ask('POST /v1/users/set-rights', { ...checked(rights), name, namespace })),
     clearRights: async (name, namespace) => void (await owner.ask('POST /v1/users/clear-rights', { name, namespace })),

@@ -9,6 +9,8 @@ import { NamespaceView } from '../base/namespace.ts'
 import type {
   Applied,
   ApplyOptions,
+  Balance,
+  ClusterInventory,
   CodecName,
   CommitWork,
   Exchange,
@@ -16,6 +18,7 @@ import type {
   ExchangeSummary,
   FriendStatus,
   GroupSummary,
+  InventoryOptions,
   Log,
   LogOptions,
   LogSummary,
@@ -32,6 +35,7 @@ import type {
   Queue,
   QueueOptions,
   QueueSummary,
+  RebalanceOptions,
   RecordSight,
   RemovePeerOptions,
   RequestOptions,
@@ -64,6 +68,7 @@ import { codecOf } from '../messaging/topic/codec.ts'
 import { patternIn } from '../messaging/topic/pattern.ts'
 import { remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
+import { type ApiAccess, endpointOf } from './endpoint.ts'
 import { remoteEvents } from './events.ts'
 import { remoteExchange } from './exchange.ts'
 import { Link } from './link.ts'
@@ -75,24 +80,28 @@ import { RemoteQueue } from './queue.ts'
 import { remoteSchemas } from './schemas.ts'
 import { RemoteSender } from './sender.ts'
 import { Session } from './session.ts'
-import { askJson, connectionClosed, endpointOf, identifyPeer } from './socket.ts'
+import { askJson, connectionClosed, identifyPeer } from './socket.ts'
 import { remoteSubjects } from './subjects.ts'
 import { runTask } from './tasks.ts'
 import { publishing, RemoteTopic } from './topic.ts'
 
-export interface ConnectOptions extends LinkOptions {
-  /** The `HOST:PORT` of the peer's local API, which `grapevine up` prints. */
-  api: string
+export interface ConnectOptions extends LinkOptions, Pick<ApiAccess, 'api' | 'ca'> {
   /** The content of the file `token` in the peer's data directory. */
   token: string
+}
+
+/** Logs in as a user of the cluster. Beyond loopback, an `api` without a scheme then means `https`. */
+export interface LoginOptions extends Omit<ConnectOptions, 'token'> {
+  user: string
+  password: string
 }
 
 /**
  * Connects to a running peer. Rejects with `ApiFailed` if the peer refuses the connection or does not respond within 5
  * seconds. Also rejects with `InvalidOption`.
  */
-export async function connectPeer({ api, token, ...options }: ConnectOptions): Promise<Peer> {
-  const endpoint = endpointOf(api, token)
+export async function connectPeer(options: ConnectOptions | LoginOptions): Promise<Peer> {
+  const endpoint = endpointOf(options)
   checkLinkOptions(options)
   const { id } = await identifyPeer(endpoint)
   const { onConnection } = options
@@ -108,8 +117,8 @@ export async function connectPeer({ api, token, ...options }: ConnectOptions): P
 }
 
 /** Returns a single-use login link for the web console. Rejects with `ApiFailed` in the same cases as `connectPeer`. */
-export async function pageLink({ api, token }: ConnectOptions): Promise<string> {
-  const endpoint = endpointOf(api, token)
+export async function pageLink(options: ConnectOptions | LoginOptions): Promise<string> {
+  const endpoint = endpointOf(options)
   await identifyPeer(endpoint)
   const { path } = await askJson(endpoint, 'POST /v1/link')
   return `${endpoint.url}${path}`
@@ -226,9 +235,9 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   }
 
   /** Returns a stream with the bytes of a new backup. Used by `createBackup`. */
-  async archive(): Promise<Readable> {
+  async archive(isWhole = false): Promise<Readable> {
     this.assertConnected()
-    const archive = await this.link.askStream('POST /v1/backup')
+    const archive = await this.link.askStream(isWhole ? 'POST /v1/backup/cluster' : 'POST /v1/backup')
     const open = this.adopt({ close: () => void archive.destroy(connectionClosed()) })
     return archive.once('close', () => this.release(open))
   }
@@ -271,8 +280,21 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
     }
   }
 
+  balance(): Promise<Balance> {
+    return this.ask('GET /v1/peers/balance')
+  }
+
+  async rebalance(options: RebalanceOptions = {}): Promise<Balance> {
+    return this.ask('POST /v1/peers/rebalance', options)
+  }
+
   shortfalls(): Promise<Shortfall[]> {
     return this.ask('GET /v1/shortfalls')
+  }
+
+  async inventory(options: InventoryOptions = {}): Promise<ClusterInventory> {
+    checkNames('inventory', options)
+    return this.ask('GET /v1/inventory', options)
   }
 
   topics(): Promise<TopicStatus[]> {
@@ -284,7 +306,7 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   }
 
   queues(): Promise<QueueSummary[]> {
-    return this.ask('GET /v1/queues')
+    return this.ask('GET /v1/queues', {})
   }
 
   async mesh(options: { timeoutMs?: number } = {}): Promise<MeshPeer[]> {

@@ -19,7 +19,7 @@ import type { DeadLettersJson } from '../gateway/http/record-json.ts'
 import { checkPosition } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/queue/browse.ts'
 import { browseMax } from '../messaging/queue/queue.ts'
-import { checkMax } from '../messaging/queue/settings.ts'
+import { checkIds, checkMax, type RedriveOptions } from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import { type GroupRef, RemoteConsumer } from './consumer.ts'
 import { remoteEvents } from './events.ts'
@@ -82,10 +82,10 @@ export class RemoteGroup<T> implements Group<T> {
     return lettersOf(records, this.#codec)
   }
 
-  async redrive(options: { max?: number } = {}): Promise<number> {
+  async redrive(options: RedriveOptions = {}): Promise<number> {
     const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     this.#owner.assertOpen()
-    const asked = { ...this.#opening(), ...(Number.isFinite(max) && { max }) }
+    const asked = { ...this.#opening(), ids: checkIds(options), ...(Number.isFinite(max) && { max }) }
     return (await this.#settings.track(this.#owner.link.ask('POST /v1/group/redrive', asked))).count
   }
 

@@ -7,18 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { GrapevineError, isError } from '../base/errors.ts'
 import type { Answer, Route, RouteOf, SocketPath } from '../gateway/http/api/api.ts'
 import type { Channel, ChannelHandler } from '../gateway/http/channel.ts'
+import { type ApiEndpoint, endpointOf } from './endpoint.ts'
 import type { ConnectionState, LinkOptions } from './link-options.ts'
-import {
-  type ApiEndpoint,
-  type Ask,
-  type Asked,
-  askFrame,
-  askJson,
-  askStream,
-  askText,
-  endpointOf,
-  openChannel,
-} from './socket.ts'
+import { type Ask, type Asked, askFrame, askJson, askStream, askText, openChannel } from './socket.ts'
 import { runTask } from './tasks.ts'
 
 /** Whether the error means that the peer is unreachable or is shutting down, in which case it may be back soon. */
@@ -119,6 +110,6 @@ export class Link {
   async #locatePeer(): Promise<void> {
     // If the application's search fails, the last address stays, and requests report that it does not answer.
     const found = await this.#options.find?.().catch(() => undefined)
-    if (found !== undefined) this.#endpoint = endpointOf(found.api, found.token)
+    if (found !== undefined) this.#endpoint = endpointOf({ ca: this.#endpoint.ca, ...found })
   }
 }

@@ -14,7 +14,7 @@ import type {
 import { wirePosition } from '../gateway/http/frame.ts'
 import { checkLogGroupOptions, checkSeek } from '../messaging/log/group/settings.ts'
 import { browseMax } from '../messaging/queue/queue.ts'
-import { checkMax } from '../messaging/queue/settings.ts'
+import { checkIds, checkMax, type RedriveOptions } from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import { remoteEvents } from './events.ts'
 import { lettersOf, RemoteGroup } from './group.ts'
@@ -61,10 +61,10 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
     return lettersOf(records, this.#codec)
   }
 
-  async redrive(options: { max?: number } = {}): Promise<number> {
+  async redrive(options: RedriveOptions = {}): Promise<number> {
     const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     const { deadLetter } = this.#options
-    const asked = { deadLetter, ...(Number.isFinite(max) && { max }) }
+    const asked = { deadLetter, ids: checkIds(options), ...(Number.isFinite(max) && { max }) }
     return (await this.#owner.askOpen('POST /v1/log/group/redrive', { ...this.#ref, ...asked })).count
   }
 

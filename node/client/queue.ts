@@ -36,7 +36,14 @@ import type { FirstSends } from '../messaging/queue/first-sends.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
 import { browseMax, copyOf, followMigration, type MigrationStep, type QueuePart } from '../messaging/queue/queue.ts'
-import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from '../messaging/queue/settings.ts'
+import {
+  checkIds,
+  checkMax,
+  checkReceipt,
+  checkReceiveOptions,
+  checkSendOptions,
+  type RedriveOptions,
+} from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import { bind } from './exchange.ts'
 import { RemoteGroup } from './group.ts'
@@ -225,9 +232,13 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     return (await this.#ask('POST /v1/queue/purge', { ...this.#ref, ...options })).count
   }
 
-  async redrive(options: { max?: number; to?: string } = {}): Promise<number> {
+  async redrive(options: RedriveOptions & { to?: string } = {}): Promise<number> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
-    const asked = { ...(Number.isFinite(max) && { max }), ...(options.to !== undefined && { to: options.to }) }
+    const asked = {
+      ids: checkIds(options),
+      ...(Number.isFinite(max) && { max }),
+      ...(options.to !== undefined && { to: options.to }),
+    }
     return (await this.#ask('POST /v1/queue/redrive', { ...this.#ref, ...asked })).count
   }
 

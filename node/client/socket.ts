@@ -14,11 +14,7 @@ import type { Answer, Input, Route, RouteOf, SocketPath } from '../gateway/http/
 import { Channel, type ChannelHandler } from '../gateway/http/channel.ts'
 import { parseFailure } from '../gateway/http/failures.ts'
 import { frameType } from '../gateway/http/frame.ts'
-
-export interface ApiEndpoint {
-  url: string
-  token: string
-}
+import type { ApiEndpoint } from './endpoint.ts'
 
 /** The name of the application's script. It is sent in the user agent, so that operators can identify the client. */
 const program = basename(process.argv[1] ?? 'node').replace(/[^\w.-]/g, '_')
@@ -29,23 +25,6 @@ const readMsMax = 300_000
 const identifyMs = 5_000
 /** The timeout for opening a WebSocket. It is generous, because the peer may be very busy by then (guess). */
 const handshakeMs = 30_000
-
-export function endpointOf(api: string, token: string): ApiEndpoint {
-  for (const [option, given] of Object.entries({ api, token }))
-    if (typeof given !== 'string' || given.trim() === '')
-      throw new GrapevineError('InvalidOption', `${option} is ${given === '' ? 'empty' : 'not a string'}: ${wanted}`, {
-        option,
-      })
-  const url = /^https?:\/\//.test(api) ? api : `http://${api}`
-  if (!URL.canParse(url) || (url !== api && !/:\d+(\/|$)/.test(api))) {
-    throw new GrapevineError('InvalidOption', `api ${JSON.stringify(api)} is not HOST:PORT`, { option: 'api' })
-  }
-  // Trim the token, because the token file may end with a newline.
-  return { url: url.replace(/\/+$/, ''), token: token.trim() }
-}
-
-const wanted =
-  'pass the HOST:PORT that `grapevine up` prints, and the content of the file `token` in the data directory'
 
 export function connectionLost(
   what = 'the connection to the local API was lost',
@@ -61,6 +40,10 @@ export function connectionClosed(): GrapevineError<'PeerClosed'> {
 function connectFailure({ url }: ApiEndpoint, error: unknown): GrapevineError<'ApiFailed'> {
   const { code = '' } = error as { code?: string }
   if (code === 'ECONNREFUSED') return connectionLost(`nothing listens at ${url}`, error)
+  if (/CERT|SIGNATURE/.test(code)) {
+    const sentence = `the certificate of ${url} is not trusted (${reasonOf(error)}): use a host name that it lists, and give its authority in GRAPEVINE_CA or the option \`ca\``
+    return new GrapevineError('ApiFailed', sentence, { status: 0 }, error)
+  }
   if (/^(HPE_|EPROTO|ERR_SSL)/.test(code)) return notAPeer({ url }, 'it does not speak HTTP', error)
   return connectionLost(`the local API at ${url} does not answer (${reasonOf(error)})`, error)
 }
@@ -147,10 +130,10 @@ async function ask(
 ): Promise<IncomingMessage> {
   const [method, path] = route.split(' ')
   const [body, query] = method === 'GET' ? [undefined, queryOf(Object(input))] : [input, '']
-  const headers = { authorization: `Bearer ${endpoint.token}`, 'user-agent': agent }
+  const headers = { authorization: endpoint.authorization, 'user-agent': agent }
   const post = { method: 'POST', headers: { ...headers, 'content-type': 'application/json' } }
   const end = signal ?? (body === undefined ? AbortSignal.timeout(readMsMax) : undefined)
-  const options = { ...(body === undefined ? { headers } : post), ...(end && { signal: end }) }
+  const options = { ...(body === undefined ? { headers } : post), ...(end && { signal: end }), ca: endpoint.ca }
   // Use `node:http`, because `fetch` gives up after five minutes and some responses take longer.
   // An import of it would also load `fetch`, which slows the start of every command.
   const { request } = process.getBuiltinModule(endpoint.url.startsWith('https:') ? 'node:https' : 'node:http')
@@ -182,7 +165,8 @@ function queryOf(input: object): string {
 export function openChannel(endpoint: ApiEndpoint, path: SocketPath, handler: ChannelHandler): Promise<Channel> {
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(endpoint.url.replace(/^http/, 'ws') + path, {
-      headers: { authorization: `Bearer ${endpoint.token}`, 'user-agent': agent },
+      headers: { authorization: endpoint.authorization, 'user-agent': agent },
+      ca: endpoint.ca,
       perMessageDeflate: false,
       maxPayload: limits.apiBodyBytesMax,
       handshakeTimeout: handshakeMs,

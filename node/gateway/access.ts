@@ -11,6 +11,7 @@ import { GrapevineError } from '../base/errors.ts'
 import type { User } from '../broker/permissions.ts'
 import type { Broker } from './contract.ts'
 import {
+  basicCredentialsIn,
   isLoopback,
   type ListenAddress,
   parseHostPort,
@@ -18,7 +19,8 @@ import {
   type RequestHeaders,
   refusalOf,
 } from './http/guard.ts'
-import { Logins } from './kit/login.ts'
+import { LoginLimit } from './http/login-limit.ts'
+import { type Login, Logins } from './kit/login.ts'
 import { tokenKeyOf } from './kit/token.ts'
 import { passwordsOf, type Users } from './users.ts'
 import { WatchedFiles } from './watched-files.ts'
@@ -69,11 +71,16 @@ interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous'> 
 export class Access {
   readonly #parts: Parts
   readonly logins: Logins
+  /** For logins over HTTP, where a client can try a password with every request. */
+  readonly loginLimit: LoginLimit
 
   private constructor(parts: Parts) {
     this.#parts = parts
     this.logins = new Logins({ ...parts, isOnLoopback: isLoopback(parts.where.host) })
+    this.loginLimit = new LoginLimit(parts.broker.clock)
   }
+
+  readonly #expiries = () => expiriesOf(this.certificate)
 
   /**
    * Loads the users and the certificate. `protocol` is the protocol's name for error messages. Throws `InvalidOption`
@@ -124,7 +131,14 @@ export class Access {
 
   /** Without a login, only the headers keep web pages out. Beyond loopback, clients may use any name of the host. */
   refusalOf(headers: RequestHeaders): Refusal | undefined {
-    return refusalOf(headers, undefined, isLoopback(this.where.host))
+    return refusalOf(headers, isLoopback(this.where.host))
+  }
+
+  /** Like `Logins.logInWithHeader`, within `loginLimit`. A signed token cannot be guessed, so it needs no limit. */
+  logInWithHeader(authorization: string | undefined, address: string): Promise<Login | undefined> {
+    const logIn = () => this.logins.logInWithHeader(authorization, address)
+    const name = basicCredentialsIn(authorization)?.name ?? /^Bearer +([^:]*):/i.exec(authorization ?? '')?.[1]
+    return name === undefined ? logIn() : this.loginLimit.attempt(address, name, logIn)
   }
 
   /** Whether anybody may use the protocol, with any credentials. */
@@ -174,6 +188,7 @@ export class Access {
   watch(server: Server | SecureServer, { report }: Broker): void {
     const { passwords, certificate } = this.#parts
     const onRefused = (reason: string) => report({ type: 'file-refused', reason, time: Date.now() })
+    this.#parts.broker.inventory.certificates.add(this.#expiries)
     if (passwords instanceof WatchedFiles) passwords.watch({ onRefused, onChange: () => this.logins.announceChange() })
     if ('setSecureContext' in server)
       certificate?.watch({ onRefused, onChange: (changed) => server.setSecureContext(changed) })
@@ -183,6 +198,7 @@ export class Access {
     const { passwords, certificate } = this.#parts
     if (passwords instanceof WatchedFiles) passwords.close()
     certificate?.close()
+    this.#parts.broker.inventory.certificates.delete(this.#expiries)
     this.logins.close()
   }
 }
@@ -208,6 +224,16 @@ async function hasUsers({ users: { accounts } }: Broker): Promise<boolean> {
   // Wait until the registry has been replicated to this peer. A new peer knows no users before that.
   if (!accounts.areUsed) await accounts.ready()
   return accounts.areUsed
+}
+
+/** A chain ends with the first of its certificates, and so do the clients of an authority. */
+function expiriesOf({ cert, ca }: Partial<Certificate> = {}) {
+  const all = `${cert}${ca}`.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
+  return all.map((text) => {
+    const { subject = '', serialNumber, validTo } = new X509Certificate(text)
+    const name = `${subject.replaceAll('\n', ', ')} (serial ${serialNumber})`
+    return { kind: 'certificate' as const, name, at: Date.parse(validTo) }
+  })
 }
 
 function certificateOf({ cert, key, ca }: TlsFiles): Promise<WatchedFiles<Certificate>> {

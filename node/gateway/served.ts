@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { limits } from '../base/limits.ts'
 import type { ServedClient, ServedProtocol } from '../base/types.ts'
+import type { Poller } from '../broker/inventory/queues.ts'
 import type { Broker } from './contract.ts'
 
 const rateMs = 10_000
@@ -15,7 +16,8 @@ type Serving = Pick<Broker, 'serving' | 'held'>
 type About = Pick<ServedClient, 'address' | 'name' | 'user'>
 
 /** The statistics of one application, summed over its connections. */
-class Client {
+class Client implements Poller {
+  readonly consumer: Poller['consumer']
   readonly #about: About
   readonly #since = Date.now()
   #requests = 0
@@ -33,8 +35,9 @@ class Client {
   #currentCount = 0
   #previousCount = 0
 
-  constructor(about: About) {
+  constructor(about: About, protocol: string) {
     this.#about = about
+    this.consumer = { ...about, protocol: protocol.toUpperCase() }
   }
 
   did(action: string): void {
@@ -217,13 +220,13 @@ export class Served {
     if (known !== undefined) return known
     if (this.#clients.size >= limits.servedClientsMax) this.#forget(Date.now(), new Map())
     if (this.#clients.size >= limits.servedClientsMax) return this.#others()
-    const client = new Client({ address, name, ...(user !== undefined && { user }) })
+    const client = new Client({ address, name, ...(user !== undefined && { user }) }, this.#protocol)
     this.#clients.set(key, client)
     return client
   }
 
   #others(): Client {
-    const others = this.#clients.get('') ?? new Client({ address: '', name: 'others' })
+    const others = this.#clients.get('') ?? new Client({ address: '', name: 'others' }, this.#protocol)
     this.#clients.set('', others)
     return others
   }

@@ -83,6 +83,13 @@ export interface PeerOptions {
    * sends fail with `QueueTooLong` instead. Default: false.
    */
   neverDrop?: boolean
+  /** Publishers are blocked while the disk has less free space. Default: 256 MiB, or a tenth of a smaller disk. */
+  minFreeBytes?: number
+  /**
+   * The publishers of the served protocols are blocked while the process uses more memory. Default: 80 % of the
+   * container's or the machine's memory.
+   */
+  maxMemoryBytes?: number
   /** If true, the served protocols refuse the options that they would accept without effect. Default: false. */
   strict?: boolean
   /** Topics that this peer stores even without a subscription. */
@@ -115,12 +122,22 @@ export interface PeerOptions {
   tracing?: boolean
   /** The level of the JSON log that the peer writes to standard error. Default: `silent`. */
   logLevel?: LogLevel
+  /** If false, the log leaves out events without a stack trace, for a program that prints them. Default: true. */
+  logEvents?: boolean
 }
 
 /** The validated options, with defaults applied. Each invite in `join` has been replaced by its addresses. */
 export interface CheckedOptions
   extends Credentials,
-    Required<Omit<PeerOptions, 'mesh' | 'open' | 'name' | 'zone' | 'neverAlone'>> {
+    Required<
+      Omit<
+        PeerOptions,
+        'mesh' | 'open' | 'name' | 'zone' | 'neverAlone' | 'minFreeBytes' | 'maxMemoryBytes' | 'logEvents'
+      >
+    > {
+  logEvents?: boolean | undefined
+  minFreeBytes?: number | undefined
+  maxMemoryBytes?: number | undefined
   neverAlone?: boolean | undefined
   names: DnsName[]
   carry: TopicName[]
@@ -164,6 +181,8 @@ const shape = z.strictObject({
   neverAlone: z.boolean().optional().describe('takes true or false'),
   strict: z.boolean().default(false).describe('takes true or false'),
   neverDrop: z.boolean().default(false).describe('takes true or false'),
+  minFreeBytes: z.int().min(0).optional().describe('takes a whole number of bytes'),
+  maxMemoryBytes: z.int().min(1).optional().describe('takes a whole number of bytes above 0'),
   carry: list('topics'),
   name: label,
   zone: label,
@@ -172,6 +191,7 @@ const shape = z.strictObject({
   confirmTimeoutMs: duration.default(limits.confirmTimeoutMs).describe('takes milliseconds above 0'),
   retention: z.custom<object>(isPlainObject).default({}).describe('takes { maxAgeMs, maxBytes }'),
   tracing: flag(false),
+  logEvents: z.boolean().optional().describe('takes true or false'),
   logLevel: z
     .enum(levels)
     .default('silent')

@@ -8,8 +8,10 @@ import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import { PeerEvents } from '../base/peer-events.ts'
-import { diskErrors, expecting, operatingErrors, withTasks } from '../base/tasks.ts'
+import { operatingErrors, withTasks } from '../base/tasks.ts'
 import type {
+  Balance,
+  ClusterInventory,
   ClusterSecret,
   CodecName,
   CommitWork,
@@ -19,6 +21,7 @@ import type {
   ExchangeSummary,
   FriendStatus,
   GroupSummary,
+  InventoryOptions,
   Log,
   LogOptions,
   LogSummary,
@@ -35,6 +38,7 @@ import type {
   Queue,
   QueueOptions,
   QueueSummary,
+  RebalanceOptions,
   RecordSight,
   RemovePeerOptions,
   RequestOptions,
@@ -52,7 +56,7 @@ import type {
   TopicStatus,
   TransactionSummary,
 } from '../base/types.ts'
-import { checkNames, confirmOptionsOf } from '../base/validate.ts'
+import { checkNames, checkNamespace, confirmOptionsOf } from '../base/validate.ts'
 import { version } from '../base/version.ts'
 import { parseRecordId } from '../base/wire/record-id.ts'
 import { isOwn, parseTopic, passingKindOf } from '../base/wire/topic.ts'
@@ -61,7 +65,6 @@ import { lazySchemas } from '../broker/schemas.ts'
 import type { MeshUsers } from '../broker/users.ts'
 import { pinningDisk } from '../cluster/backup/pins.ts'
 import type { Claims } from '../cluster/claim/claims.ts'
-import { groupsCoordinatedHere } from '../messaging/log/group/coordinated.ts'
 import { abortTransaction, listTransactions } from '../messaging/log/transaction/admin.ts'
 import type { ProducerParts } from '../messaging/log/transaction/calls.ts'
 import { localProducerParts } from '../messaging/log/transaction/local-calls.ts'
@@ -205,6 +208,7 @@ class RunningPeer implements Peer {
   }
 
   async status(): Promise<PeerStatus> {
+    await this.#running.store.space.measure()
     const { host, store, presence, friends, placement, broker, secondDisk } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     const ignoringAcls = broker.users.ignoringAcls()
@@ -254,12 +258,31 @@ class RunningPeer implements Peer {
     return this.#running.membership.removal.remove(name, options)
   }
 
+  async balance(): Promise<Balance> {
+    return this.#running.logs.rebalancer.balance()
+  }
+
+  async rebalance(options: RebalanceOptions = {}): Promise<Balance> {
+    return this.#running.logs.rebalancer.rebalance(options)
+  }
+
+  /** Resolves with false unless this peer has fetched what it missed within `waitMs`. Used by `/readyz`. */
+  async isCaughtUp(waitMs: number): Promise<boolean> {
+    return this.#running.membership.catchUp.isDone(waitMs)
+  }
+
   get users(): MeshUsers {
     return this.#running.broker.users
   }
 
   shortfalls(): Promise<Shortfall[]> {
     return this.#running.membership.list.shortfalls(false)
+  }
+
+  async inventory(options: InventoryOptions = {}): Promise<ClusterInventory> {
+    checkNames('inventory', options)
+    if (options.namespace !== undefined) checkNamespace(options.namespace)
+    return this.#running.broker.inventory.merged.all(options.namespace)
   }
 
   async topics(): Promise<TopicStatus[]> {
@@ -295,8 +318,8 @@ class RunningPeer implements Peer {
     )
   }
 
-  async queues(): Promise<QueueSummary[]> {
-    return this.#running.queues.list(this.#running.placement.known())
+  async queues(isWanted?: (name: string) => boolean): Promise<QueueSummary[]> {
+    return this.#running.queues.list(this.#running.placement.known(), isWanted)
   }
 
   /**
@@ -316,17 +339,24 @@ class RunningPeer implements Peer {
   }
 
   /** Returns a stream with the bytes of a new backup. Used by `backup/backup.ts`. */
-  async archive(): Promise<Readable> {
-    const { snapshotOf } = await import('../cluster/backup/snapshot.ts')
+  async archive(isWhole = false): Promise<Readable> {
+    const [{ snapshotOf }, { backUp }] = await Promise.all([
+      import('../cluster/backup/snapshot.ts'),
+      import('./assemble/backup.ts'),
+    ])
     if (this.#closing !== undefined) throw closedError()
     const { store, presence } = this.#running
-    const origin = {
-      peer: this.id,
-      name: presence.self().name,
-      version,
-      time: Math.floor(this.#assembly.ports.clock.now()),
-    }
-    const archive = await snapshotOf({ store, disk: this.#assembly.disk, origin })
+    const { disk, ports } = this.#assembly
+    const archive = await backUp(this.#running, isWhole && !disk.isMemory, (missing) => {
+      const origin = {
+        peer: this.id,
+        name: presence.self().name,
+        version,
+        time: Math.floor(ports.clock.now()),
+        missing,
+      }
+      return snapshotOf({ store, disk, origin })
+    })
     if (this.#closing !== undefined) archive.destroy(closedError())
     this.#archives.add(archive.once('close', () => this.#archives.delete(archive)))
     return archive
@@ -366,7 +396,7 @@ class RunningPeer implements Peer {
     const { friends, presence, sync } = this.#running
     const { id, name, addresses, since, bytes } = await this.status()
     const topics = (await this.topics()).filter(({ held }) => held !== 'none')
-    const freeBytes = await this.#assembly.ports.disk.freeBytes?.().catch(expecting(...diskErrors))
+    const { freeBytes } = this.#running.store.space
     return {
       id,
       name,
@@ -410,18 +440,13 @@ class RunningPeer implements Peer {
   }
 
   async #measure(): Promise<string> {
-    const { groups, queues, logs, membership } = this.#running
-    const shortfalls = await membership.list.shortfalls(true)
+    const { groups, broker, membership } = this.#running
+    const [shortfalls, inventory] = await Promise.all([
+      membership.list.shortfalls(true),
+      broker.inventory.merged.backlogs(),
+    ])
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
-    const snapshot = {
-      status,
-      friends,
-      topics,
-      shortfalls,
-      groups: await groups.joined(),
-      logGroups: await groupsCoordinatedHere(logs),
-      queues: await queues.counts(),
-    }
+    const snapshot = { status, friends, topics, shortfalls, inventory, slots: groups.slots() }
     return (await this.#assembly.ports.meter?.expose(snapshot)) ?? ''
   }
 

@@ -1,7 +1,7 @@
 /**
  * Measures how much of its throughput one tenant keeps while another tenant floods the same peer.
- * Usage: `node sim/bench/tenants.ts [SECONDS]`. See docs/tenants.md, "Floods". Exits with 1 if the tenant keeps less
- * than half although the flooding tenant has a quota.
+ * Usage: `node sim/bench/tenants.ts [SECONDS]`. See docs/performance.md, "Overload". Exits with 1 if the tenant keeps
+ * less than half.
  */
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -64,9 +64,10 @@ async function compare(seconds: number): Promise<boolean> {
     const limited = await measure()
     report(`beside a flood held to ${floodRate}/s`, limited)
     tenant('set', 'noisy', '--max-rate', 'none')
-    report('beside a flood without a quota', await measure())
+    const unlimited = await measure()
+    report('beside a flood without a quota', unlimited)
     flooder.kill()
-    return limited >= alone / 2
+    return Math.min(limited, unlimited) >= alone / 2
   })
 }
 

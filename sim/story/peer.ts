@@ -6,6 +6,8 @@
 import { NamespaceView } from '../../node/base/namespace.ts'
 import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type {
+  Balance,
+  ClusterInventory,
   CodecName,
   DrainOptions,
   Exchange,
@@ -13,6 +15,7 @@ import type {
   ExchangeSummary,
   FriendStatus,
   GroupSummary,
+  InventoryOptions,
   Log,
   LogOptions,
   LogSummary,
@@ -27,6 +30,7 @@ import type {
   Queue,
   QueueOptions,
   QueueSummary,
+  RebalanceOptions,
   Receipt,
   RecordSight,
   RemovePeerOptions,
@@ -152,13 +156,19 @@ export class SimulatedPeer implements Peer {
     this.#host.skewMs += byMs
   }
 
-  /** Leaves only `leftBytes` free on the disk. Writes that do not fit fail with ENOSPC until `freeDisk()` is called. */
-  async fillDisk(leftBytes = 0): Promise<void> {
-    this.#host.disk.capacity = this.#host.disk.used + leftBytes
+  /** Leaves only `leftBytes` free on the disk. New records that do not fit are refused until `freeDisk()` is called. */
+  fillDisk(leftBytes = 0): Promise<void> {
+    return this.#resize(this.#host.disk.used + leftBytes)
   }
 
-  async freeDisk(): Promise<void> {
-    this.#host.disk.capacity = Number.POSITIVE_INFINITY
+  freeDisk(): Promise<void> {
+    return this.#resize(Number.POSITIVE_INFINITY)
+  }
+
+  async #resize(capacity: number): Promise<void> {
+    this.#host.disk.capacity = capacity
+    // A peer measures its disk for its status.
+    if (this.running && !this.#host.paused) await this.status()
   }
 
   /** Flips one random bit in a file of stored records. Returns undefined if the peer has no such file yet. */
@@ -314,12 +324,21 @@ export class SimulatedPeer implements Peer {
     return this.#ask((peer) => peer.removePeer(name, options))
   }
 
+  balance(): Promise<Balance> {
+    return this.#ask((peer) => peer.balance())
+  }
+
+  rebalance(options?: RebalanceOptions): Promise<Balance> {
+    return this.#ask((peer) => peer.rebalance(options))
+  }
+
   readonly users: Peer['users'] = {
     list: () => this.#ask((peer) => peer.users.list()),
     add: (...given) => this.#ask((peer) => peer.users.add(...given)),
     remove: (name) => this.#ask((peer) => peer.users.remove(name)),
     setPassword: (...given) => this.#ask((peer) => peer.users.setPassword(...given)),
     setAdministrator: (...given) => this.#ask((peer) => peer.users.setAdministrator(...given)),
+    setReadOnly: (...given) => this.#ask((peer) => peer.users.setReadOnly(...given)),
     setRights: (...given) => this.#ask((peer) => peer.users.setRights(...given)),
     clearRights: (...given) => this.#ask((peer) => peer.users.clearRights(...given)),
     quotas: () => this.#ask((peer) => peer.users.quotas()),
@@ -376,6 +395,10 @@ export class SimulatedPeer implements Peer {
 
   shortfalls(): Promise<Shortfall[]> {
     return this.#ask((peer) => peer.shortfalls())
+  }
+
+  inventory(options?: InventoryOptions): Promise<ClusterInventory> {
+    return this.#ask((peer) => peer.inventory(options))
   }
 
   topics(): Promise<TopicStatus[]> {

@@ -51,7 +51,9 @@ export class SimulatedWorld<N extends number = number> {
 
   /** Starts another peer, which joins the cluster through up to three running peers. */
   async addPeer(options: SimulatedPeerOptions = {}): Promise<SimulatedPeer> {
-    const host = this.#world.addPeer({ ...options, join: this.#world.peers.filter(({ running }) => running).slice(-3) })
+    const join = this.#world.peers.filter(({ running }) => running).slice(-3)
+    // With the usual watermark, the bytes that `fillDisk` leaves could not be used.
+    const host = this.#world.addPeer({ minFreeBytes: 1, ...options, join })
     const peer = new SimulatedPeer(host, this.#hooks)
     this.#all.push(peer)
     await peer.restart()

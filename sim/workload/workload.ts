@@ -14,6 +14,7 @@ import { readDead } from './group/dead-letter.ts'
 import { Store } from './group/store.ts'
 import { KafkaClients } from './kafka/clients.ts'
 import { takePart } from './log/member.ts'
+import { runOperator } from './log/operator.ts'
 import { LogWriter, readLog } from './log/writer.ts'
 import { MqttClients } from './mqtt/clients.ts'
 import { Namer } from './name/namer.ts'
@@ -96,6 +97,7 @@ export class Workload {
     const application = () => new Application(this.#stage, this.#plan, peer as SimPeer)
     if (kinds.includes('selectors'))
       runSelectors(application(), this.#plan, () => isServed({ plan: this.#plan, history: this.#stage.history }))
+    if (peer instanceof SimPeer && kinds.includes('rebalance')) background(runOperator(application(), peer, this.#plan))
     if (kinds.includes('commits')) runCommits(application())
     if (kinds.includes('sharing')) background(runSharing(application(), this.#plan))
     if (peer instanceof SimPeer && gateways !== undefined)

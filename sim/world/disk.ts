@@ -1,5 +1,5 @@
 /** A simulated disk that fails in the ways real disks do. See docs/architecture/simulator.md, "The simulated world". */
-import type { Disk, DiskFile } from '../../node/base/ports.ts'
+import type { Disk, DiskFile, DiskRoom } from '../../node/base/ports.ts'
 import { aheadMax, FileContent } from './file-content.ts'
 import type { Rng } from './random.ts'
 import type { VirtualTime } from './time.ts'
@@ -12,6 +12,10 @@ export interface DiskTiming {
 /** Linux writes unsynced data to disk once the data is 30 s old, and checks for such data every 5 s. */
 const writeBackMs = 35_000
 
+/** What a disk without a `capacity` reports as its size and its free space. */
+const roomyBytes = 2 ** 40
+const spareBytes = 4_096
+
 const healthy: DiskTiming = { operationMs: 0.05, syncMs: 2 }
 
 export class SimDisk implements Disk {
@@ -22,6 +26,23 @@ export class SimDisk implements Disk {
   readonly #slow = new Set<DiskTiming>()
   /** The size of the disk in bytes. Writes that do not fit fail with ENOSPC. */
   capacity = Number.POSITIVE_INFINITY
+  /** The space that the peer has reserved. It is not part of `capacity` until the peer releases it. */
+  #reserveBytes = 0
+  /** Released space does not count as free, so that even a watermark of one byte holds. */
+  #spentBytes = 0
+  readonly room: DiskRoom = {
+    measure: async () => ({
+      freeBytes: Math.min(Math.max(0, this.freeBytes - this.#spentBytes), roomyBytes),
+      totalBytes: roomyBytes,
+    }),
+    spendReserve: async (bytes, keptBytes) => this.spendReserve(bytes, keptBytes),
+    keepReserve: async (bytes) => {
+      const addedBytes = Math.max(0, Math.min(bytes - this.#reserveBytes, this.freeBytes - spareBytes))
+      this.#reserveBytes += addedBytes
+      this.#spentBytes = Math.max(0, this.#spentBytes - addedBytes)
+      this.capacity -= addedBytes
+    },
+  }
   /** Called when a process has synced or removed a file. */
   onSettled: ((path: string) => void) | undefined
   /** Incremented by a crash, so that pending operations never complete. */
@@ -49,6 +70,18 @@ export class SimDisk implements Disk {
     let used = 0
     for (const content of this.#files.values()) used += content.size
     return used
+  }
+
+  get freeBytes(): number {
+    return Number.isFinite(this.capacity) ? Math.max(0, this.capacity - this.used) : this.capacity
+  }
+
+  spendReserve(bytes: number, keptBytes = 0): boolean {
+    const spentBytes = Math.max(0, Math.min(bytes + spareBytes, this.#reserveBytes - keptBytes))
+    this.#reserveBytes -= spentBytes
+    this.#spentBytes += spentBytes
+    this.capacity += spentBytes
+    return spentBytes > 0
   }
 
   paths(): string[] {
@@ -162,7 +195,7 @@ export class SimDisk implements Disk {
         await takes('operation')
         // On a full disk, appending fails even within the preallocated zeros.
         const grown = Math.max(0, position + bytes.length - (grows ? end : content.size))
-        const room = Number.isFinite(this.capacity) ? Math.max(0, this.capacity - this.used) : this.capacity
+        const room = this.freeBytes
         const fits = grown <= room ? bytes : bytes.slice(0, Math.max(0, bytes.length - (grown - room)))
         const isLonger = grows && position + bytes.length > content.size
         const now = this.#time.now()

@@ -221,7 +221,7 @@ export class SimPeer {
 
   #ports(run: Run): Ports<Timers> {
     const disk = this.options.ephemeral
-      ? Object.assign(new SimDisk(this.world.time, run.random), { isMemory: true })
+      ? Object.assign(new SimDisk(this.world.time, run.random), { isMemory: true, room: undefined })
       : this.disk
     this.onDisk?.(disk)
     return {
@@ -317,18 +317,19 @@ export class SimPeer {
       }
     }
     this.#state = fresh
+    // As on a real disk, the reserve exists from the start. The peer adjusts its size later.
+    await this.disk.room.keepReserve(8 * 2 ** 20)
     return this.#watched(fresh as unknown as StateDb)
   }
 
-  /** Wraps the state database so that, as in LevelDB, all writes fail on a full disk, including deletions. */
+  /** Wraps the state database so that, as in LevelDB, all writes fail on a full disk without a reserve. */
   #watched(state: StateDb): StateDb {
     return new Proxy(state, {
       get: (target, name) => {
         const value: unknown = Reflect.get(target, name, target)
         if (typeof value !== 'function') return value
         if (!stateWrites.has(name)) return value.bind(target)
-        const { capacity } = this.disk
-        const isFull = !this.options.ephemeral && Number.isFinite(capacity) && this.disk.used >= capacity
+        const isFull = !this.options.ephemeral && this.disk.freeBytes === 0 && !this.disk.spendReserve(0)
         if (name === 'put')
           return (key: string, entry: Uint8Array) => {
             this.#onPut(key, entry)

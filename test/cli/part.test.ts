@@ -64,6 +64,7 @@ test('every command has help, with --json', () => {
       'invite',
       'open',
       'top',
+      'inventory',
       'doctor',
       'backup',
       'restore',

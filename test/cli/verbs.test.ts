@@ -106,13 +106,23 @@ test(
 )
 
 test(
-  'queue purge in a script empties a queue that was only sent to, and exchange publish respects a length limit',
+  'queue purge in a script empties a queue that was only sent to but no topic, --visibility is for one receive, and exchange publish respects a length limit',
   async (tools) => {
-    const { client, run } = await setUp(tools)
+    const { client, run, printed } = await setUp(tools)
     await client.queue('unread').send(1)
     assert.match((await ok(run('queue purge unread'))).stderr, 'removed 1 message')
     await ok(run('pub history 1 2'))
-    assert.match((await ok(run('queue purge history'))).stderr, 'warning: history is a topic')
+    for (const line of ['queue purge history', 'queue purge history --yes']) {
+      const { code, stderr } = await run(line)
+      assert.equal([code, stderr.includes('history is a topic, not a queue')], [2, true])
+    }
+    assert.is(await printed('sub history --from earliest --count 2'), '1\n2\n')
+
+    assert.match((await ok(run('pub history 3 --namespace shpo'))).stderr, 'warning: there is no namespace shpo')
+    await ok(run('queue send brief 1 --visibility 10m'))
+    await ok(run('queue receive brief --wait 10s --visibility 1s'))
+    assert.is(JSON.parse(await printed('queue receive brief --wait 20s --json')).attempt, 2)
+    assert.is((await client.queue('brief').stats()).settings.visibilityMs, 600_000)
 
     await ok(run('queue create short --max-length 1 --overflow reject-publish'))
     await ok(run('exchange create all --type fanout'))
@@ -159,7 +169,7 @@ else
       assert.equal(await purge('y\n'), [true, 0])
       assert.equal(await purge('', '--yes'), [false, 0])
       await client.topic('history').publish(1)
-      assert.equal(await purge('n\n', '', 'history'), [true, 1])
+      assert.equal(await purge('', '', 'history'), [false, 1])
       assert.equal(
         (await client.queues()).map(({ name }) => name),
         ['jobs'],

@@ -65,6 +65,8 @@ test('the overview names an absent peer and its missing replicas, and is healthy
   await ask(page, 'Remove from the cluster…', 'Remove the peer')
   await said(page, 'The peer oslo was removed from the cluster.')
   await becomes(async () => (await second.peers()).map(({ name }) => name), [markup, 'berlin'])
+  // After a minute, a message without a consumer would be a finding.
+  await first.queue('jobs').purge()
   await link(page, 'overview').click()
   await health.getByText('Healthy', { exact: true }).waitFor()
   assert.equal(wrong, [])

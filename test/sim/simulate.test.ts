@@ -175,16 +175,17 @@ test('a full disk and a flipped bit are told', () =>
     await world.until(async () => (await a.read('t')).length === 1)
   }))
 
-test('on a full disk nothing can be acknowledged until there is room again', () =>
+test('on a full disk records are acknowledged, and new ones are refused until there is room again', () =>
   simulate({ peers: 2 }, async (world) => {
     const [a] = world.peers
     await a.publish('t', 1)
     const { value } = await a.topic('t').subscribe({ name: 'reader', from: 'earliest' })[Symbol.asyncIterator]().next()
     await a.fillDisk()
-    const full = await rejection(value.ack())
+    await value.ack()
+    const full = await rejection(a.publish('t', 2))
     assert.ok(isError(full) && full.code === 'StorageFull', String(full))
     await a.freeDisk()
-    await value.ack()
+    await a.publish('t', 2)
   }))
 
 test('what fails in the story or in a program fails the simulation, and the globals are given back', async () => {

@@ -28,6 +28,7 @@ const runs: [WorkloadKind[], Record<string, number>][] = [
   [['kafka'], { [appends]: 50 }],
   [['mqtt'], { 'confirmed MQTT messages survive': 20 }],
   [['sharing'], { [appends]: 40 }],
+  [['rebalance', 'log'], { [appends]: 10 }],
 ]
 
 test('every workload has a run', () => {

@@ -2,6 +2,8 @@
 import { statfs } from 'node:fs/promises'
 import { expecting, isSystemError } from '../tasks.ts'
 import type {
+  Balance,
+  ClusterInventory,
   GroupSummary,
   LogStatus,
   Member,
@@ -17,11 +19,16 @@ export interface Facts {
   status?: PeerStatus
   mesh?: MeshPeer[]
   topics?: TopicStatus[]
+  inventory?: ClusterInventory | undefined
+  /** The age of a backlog's oldest message from which the backlog counts as stuck. Default: `limits.stuckMs`. */
+  stuckMs?: number | undefined
+  /** These two lists and `freeBytes` are read only from a peer of an earlier release, which has no inventory. */
   groups?: GroupSummary[]
   queues?: QueueSummary[]
   logs?: LogStatus[]
   members?: Member[]
   shortfalls?: Shortfall[]
+  balance?: Balance
   /** Free space on the disk of the data directory. Undefined for a peer in memory. */
   freeBytes?: number
   /** The time on this machine when the other peers reported their clocks. */
@@ -37,25 +44,27 @@ const meshMs = 2_000
 /** The time that a new topic or log gets to acquire its replicas before a shortfall counts. */
 const settleMs = 3_000
 
-/** The peer must run on this machine, because the free disk space is read from the local file system. */
 export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
   // Taken when the other peers answer, because counting the backlog of groups and queues can take longer.
   let at = 0
-  const [status, mesh, topics, groups, queues, logs, members, shortfalls] = await Promise.all([
+  const [status, mesh, topics, [inventory], logs, members, shortfalls, [balance]] = await Promise.all([
     peer.status(),
     peer.mesh({ timeoutMs: meshMs }).finally(() => {
       at = time.now()
     }),
     peer.topics(),
-    peer.groups(),
-    peer.queues(),
+    orNone(async () => [await peer.inventory()]),
     logStatusesOf(peer),
     orNone(() => peer.peers()),
     orNone(() => lastingShortfalls(peer, time)),
+    orNone(async () => [await peer.balance()]),
   ])
+  const facts = { status, mesh, topics, logs, members, shortfalls, balance, at }
+  if (inventory !== undefined) return { ...facts, inventory }
+  const [groups, queues] = await Promise.all([peer.groups(), peer.queues()])
   const disk = status.data === null ? undefined : await statfs(status.data).catch(expecting(isSystemError))
   const freeBytes = disk && disk.bavail * (disk.frsize ?? disk.bsize)
-  return { status, mesh, topics, groups, queues, logs, members, shortfalls, freeBytes, at }
+  return { ...facts, groups, queues, freeBytes }
 }
 
 /** Returns the shortfalls that still exist after `settleMs`. */

@@ -26,3 +26,18 @@ export function peerText({ id, name }: { id: string; name?: string | undefined }
 export function many(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
+
+export function bytesText(bytes: number): string {
+  return bytes < 2 ** 30 ? `${(bytes / 2 ** 20).toFixed(1)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`
+}
+
+/** Returns `45 s`, `12 min`, `5 h` or `3 days`. */
+export function durationText(ms: number): string {
+  const units = [
+    [86_400_000, 'days'],
+    [3_600_000, 'h'],
+    [60_000, 'min'],
+  ] as const
+  const [size, unit] = units.find(([size]) => ms >= 2 * size) ?? [1_000, 's']
+  return `${Math.floor(ms / size)} ${unit}`
+}

@@ -11,8 +11,10 @@ const subjects = {
 /** A finding names at most this many topics or partitions. */
 const namedMax = 3
 
-export function shortfallFindings({ shortfalls = [], members = [], queues = [] }: Facts): Finding[] {
-  const queueNames = new Set<string>(queues.map(({ name }) => name))
+export function shortfallFindings({ shortfalls = [], members = [], queues = [], inventory }: Facts): Finding[] {
+  const queueNames = new Set<string>(
+    inventory?.queues.map(({ storedName }) => storedName) ?? queues.map(({ name }) => name),
+  )
   return [...Map.groupBy(shortfalls, ({ kind }) => kind)].map(([kind, all]) => {
     const [cause, sentence] = subjects[kind]
     const worstFirst = all.toSorted((a, b) => a.has - b.has)

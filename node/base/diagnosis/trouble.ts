@@ -59,11 +59,14 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
         'Correct the file. The peer reloads it within seconds.',
       )
     case 'limit-reached':
-      return limitFinding(trouble)
+      return watermarks.includes(trouble.limit) ? undefined : limitFinding(trouble)
     default:
       return undefined
   }
 }
+
+/** `disk.ts` and `resources.ts` report these limits. */
+const watermarks = ['diskFreeBytesMin', 'memoryWatermarkShare']
 
 /** At these limits the peer keeps working with reduced service, so reaching them is only a risk. */
 const mereRisks = ['memoryShareMax', 'topicsMax', 'cardsMax', 'cardTopicsMax', 'groupAttemptsMax']

@@ -1,26 +1,16 @@
+import { deadLetterFinding, unattendedFinding } from './backlog.ts'
 import type { Facts } from './facts.ts'
-import { type Finding, many, risk, wrong } from './finding.ts'
+import { type Finding, many, risk } from './finding.ts'
 
-export function workFindings({ groups = [], queues = [], status }: Facts): Finding[] {
-  const idle = groups.filter(({ members, lag = 0 }) => members.length === 0 && lag > 0)
-  const withDead = queues.filter(({ dead = 0 }) => dead > 0)
+export function workFindings({ groups = [], queues = [], inventory, status }: Facts): Finding[] {
+  const classic = inventory?.queues.map(({ storedName: name, shouldMigrate }) => ({ name, shouldMigrate })) ?? queues
   return [
     ...loneFindings(status),
-    ...classicFindings(queues.filter(({ shouldMigrate }) => shouldMigrate).map(({ name }) => name)),
-    ...idle.map(({ name, topic, lag }) =>
-      wrong(
-        'nobody-works',
-        `Group ${name} on topic ${topic} has no consumer, and ${lag} ${lag === 1 ? 'record is' : 'records are'} waiting.`,
-        `Start a consumer, for example with \`grapevine consume ${topic} --group ${name}\`.`,
-      ),
+    ...classicFindings(classic.flatMap(({ name, shouldMigrate }) => (shouldMigrate ? name : []))),
+    ...groups.flatMap(({ name, topic, members, lag }) =>
+      members.length === 0 && lag ? unattendedFinding(name, topic, lag) : [],
     ),
-    ...withDead.map(({ name, settings, dead = 0 }) =>
-      risk(
-        'dead-letters',
-        `Queue ${name} has ${many(dead, 'dead letter')}.`,
-        `Inspect the dead letters with \`grapevine sub ${settings.deadLetter} --from earliest --json\`. Fix the cause, then move them back to the queue with \`grapevine queue redrive ${name}\`.`,
-      ),
-    ),
+    ...queues.flatMap(({ name, settings, dead }) => (dead ? deadLetterFinding(name, settings.deadLetter, dead) : [])),
   ]
 }
 

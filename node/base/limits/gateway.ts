@@ -48,10 +48,26 @@ export const gatewayLimits = {
   apiLogsMax: 1_000,
   /** The longest time that one request may wait for messages from a queue (long polling). */
   apiPollMs: 60 * second,
-  /**
-   * Unused login links for the web console, and separately its browser sessions. Above the limit, the oldest expire.
-   */
+  /** One user's unused sign-in links, and separately its browser sessions. Above the limit, the oldest expire. */
   apiSessionsMax: 100,
+  /** How long a browser's session lasts, and how often the sessions of open WebSockets are checked. */
+  apiSessionMs: 12 * 60 * 60 * second,
+  apiSessionCheckMs: 10 * second,
+  /** The dead letters that one redrive can choose by their ids. A longer list is refused. */
+  redriveIdsMax: 1_000,
+  /** The body of a request that needs no login. A larger request is refused with status 413. */
+  apiLoginBytesMax: 16 * KiB,
+  /** A name that is checked against a user's permissions, or logged. A request with a longer name is refused. */
+  apiNameCharsMax: 4_096,
+  /**
+   * The failed logins on an HTTP port from one address within `loginFailuresMs`, for one user name and for all names.
+   * At a limit, the logins are refused with status 429 until the period ends.
+   */
+  loginFailuresMax: 10,
+  loginFailuresPerAddressMax: 100,
+  loginFailuresMs: 60 * second,
+  /** The addresses and names whose failed logins are counted. Above the limit, the oldest count is forgotten. */
+  loginCountersMax: 20_000,
   /** The number of records that the web console shows at once, and the bytes that it shows of each value. */
   apiRecordsMax: 500,
   apiShownBytes: 16 * KiB,
@@ -136,6 +152,19 @@ export const gatewayLimits = {
   /** Other lists travel in pages of half a frame, and end after this many rows from one peer. */
   inventoryPageBytes: 128 * KiB,
   inventoryRowsMax: 500_000,
+  inventorySessionsMax: 10_000,
+  /** A peer answers with the backlogs that it has counted within the first time. The reader waits for the second. */
+  inventoryCountMs: 2 * second,
+  inventoryAskMs: 3 * second,
+  /** The backlogs that a peer counts at the same time. */
+  inventoryCountsMax: 32,
+  /** The delayed messages that the search for a queue's oldest message skips. Beyond that, its age is unknown. */
+  inventoryDelayedMax: 100_000,
+  /** The shortest time over which the rate of a subscription is measured. */
+  inventorySampleMs: 5 * second,
+  /** `doctor` calls a backlog stuck if its oldest message has this age, and names this many backlogs for each cause. */
+  stuckMs: 60 * second,
+  findingsPerCauseMax: 20,
   /** A peer has statistics for this many queues, and as many exchanges. Above that, the oldest begin again at 0. */
   flowsMax: 200_000,
   /** The longest delay of a delayed exchange. As in RabbitMQ, a message with a longer delay is routed at once. */
@@ -191,7 +220,10 @@ export const gatewayLimits = {
   clientPublishingBytesMax: client.publishingBytesMax,
   /** The total of `clientPublishingBytesMax` for all clients. It must stay below `publishQueueBytesMax`. */
   allClientsPublishingBytesMax: client.allPublishingBytesMax,
-  /** How long publishers are blocked after a write failed on a full disk. It must exceed `storageToldEveryMs`. */
+  /**
+   * How long publishers are blocked after a write has exceeded a quota of the file system. Also how long a shortage
+   * must last before senders that can be refused get an error instead of waiting.
+   */
   clientBlockedMs: client.blockedMs,
   /**
    * The timeouts for the headers and for a whole request, on the local API and the management API. Both close the

@@ -115,6 +115,9 @@ export const hostLimits = {
   troublesMax: 50,
   /** How many topics get their own metrics. The largest topics are chosen. */
   metricsTopicsMax: 1_000,
+  /** The warnings of one kind that are written in each period. The next period says how many were left out. */
+  logLinesMax: 20,
+  logLinesMs: 60 * second,
   /** Only this many records at the start of each batch get `hop` spans. */
   tracedPerBatchMax: 100,
   /** Batches for which the peer remembers which friend delivered them, at 200 B each. */

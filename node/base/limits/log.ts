@@ -155,6 +155,10 @@ export const logLimits = {
   logFormerBaseMs: 10 * second,
   /** A voter that is silent for this long is replaced. */
   logAbsentMs: 60 * second,
+  /** How often a peer looks for copies of partitions that are placed elsewhere. It deletes them at the second look. */
+  logShedMs: 3 * second,
+  /** Such a copy stays for this long after a local read, so that occasional reads do not fetch it again each time. */
+  logReadCopyMs: 600 * second,
   /**
    * The minimum time that a leader stays in office before it moves leadership to a better replica. That is the replica
    * that receives most appends, or else the replica that ranks first.

@@ -1,5 +1,5 @@
 /** Limits for cluster members and for claims on names. */
-import { KiB, second } from './units.ts'
+import { KiB, MiB, second } from './units.ts'
 
 export const membersLimits = {
   /** Calls from other peers that are handled concurrently. Above the limit, a call fails and the caller retries. */
@@ -8,6 +8,10 @@ export const membersLimits = {
   memberAbsentMs: 60 * second,
   /** The default time that `removePeer` waits for the peer's votes and replicas to move to other peers. */
   removePeerMs: 3_600 * second,
+  /** The default rate at which a rebalance copies partitions. It is a quarter of a gigabit link. */
+  rebalanceBytesPerSecond: 32 * MiB,
+  /** A restored peer that has met no other member for this long warns, and its `receive` calls return nothing. */
+  restoredAloneMs: 3 * second,
   /** How long `close` waits for the council to replace this peer as an arbiter. */
   closingHandOverMs: 1 * second,
   /** Claimed names that the council stores, at 1 KB each. At the limit, new claims are refused. */

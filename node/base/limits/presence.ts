@@ -63,6 +63,8 @@ export const presenceLimits = {
   registryCachedMax: 1_024,
   /** A backup reads and writes files in pieces of this size, which limits its memory use. */
   backupPieceBytes: 1 * MiB,
+  /** The description of a backup, which can name every topic and log. A larger description counts as damage. */
+  backupJsonBytesMax: 64 * MiB,
   /**
    * The maximum length of a routing key in a message or binding, as in AMQP. A longer key fails with `InvalidOption`.
    */

@@ -10,6 +10,29 @@ export const storeLimits = {
   segmentBytesMin: 1 * MiB,
   /** The fraction of the machine's memory that an in-memory peer may fill with records (guess). */
   memoryShareMax: 0.25,
+  /**
+   * The default watermark of the disk is the smaller of these. Below it, publishers are blocked. The first half of it
+   * holds the records that are already on their way.
+   */
+  diskFreeBytesMin: 256 * MiB,
+  diskFreeShareMin: 0.1,
+  diskMeasureMs: 1 * second,
+  /**
+   * The space that a peer reserves for a full disk, as a share of its stored bytes (guess). The minimum covers the
+   * table of up to 4 MiB that LevelDB writes when it opens.
+   */
+  diskReserveShare: 1 / 32,
+  diskReserveBytesMin: 8 * MiB,
+  diskReserveBytesMax: 256 * MiB,
+  /** How often a write takes space from the reserve. Another write or program can get that space first. */
+  diskAttemptsMax: 6,
+  /**
+   * The default watermark of the memory, as a share of the container's or the machine's memory. Above it, the
+   * publishers of the served protocols are blocked, until the process uses less than `memoryLiftShare` of it.
+   */
+  memoryWatermarkShare: 0.8,
+  memoryLiftShare: 0.95,
+  memoryMeasureMs: 500,
   /** The speed of the scan for damaged data after a start. It leaves disk and CPU capacity for other work (guess). */
   scrubBytesPerSecond: 32 * MiB,
   /** The maximum size of one group commit, which limits the delay of the commit's first batch. */

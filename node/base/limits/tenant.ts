@@ -11,6 +11,16 @@ export const tenantLimits = {
   quotaBurstMs: 1 * second,
   /** A connection is charged in steps of this size, so that a heartbeat alone does not pause the connection. */
   quotaStepBytes: 1 * KiB,
+  /**
+   * A peer slows its heaviest publishers if a step of `fairStepMs` is late by `fairLateMs`, or if several namespaces
+   * publish and its event loop is busy for more than `fairLoadMax` of the time. A namespace keeps at least
+   * `fairBytesPerSecondMin`, and a connection pauses for at most `fairWaitMsMax` at a time.
+   */
+  fairStepMs: 100,
+  fairLateMs: 200,
+  fairLoadMax: 0.75,
+  fairBytesPerSecondMin: 2_000 * KiB,
+  fairWaitMsMax: 500,
   /** How often a peer measures the storage of a namespace or tenant that has a quota and receives messages. */
   quotaMeasureMs: 1 * second,
   /** The size of a token in a login. A larger token is refused unread. */

@@ -214,9 +214,9 @@ export interface Group<T> {
   /**
    * Sends up to `max` dead letters (default: all) back to this group for another attempt. Other groups and
    * subscriptions on the topic do not receive them. Resolves with the number of redriven records. If the redrive of a
-   * record is not confirmed, the record remains a dead letter.
+   * record is not confirmed, the record remains a dead letter. `ids` chooses among the results of `deadLetters`.
    */
-  redrive(options?: { max?: number }): Promise<number>
+  redrive(options?: { max?: number; ids?: readonly string[] | undefined }): Promise<number>
   /**
    * Deletes the group and its acknowledgements on all peers. The group's consumers fail with `GroupDeleted`. Consuming
    * after the deletion creates a new group.

@@ -245,12 +245,12 @@ export interface LogGroup<T> {
   deadLetters(options?: { max?: number }): Promise<Message<T>[]>
   /**
    * Delivers up to `max` dead letters (default: all) to the group again, with their original offsets. The log itself
-   * does not change. Resolves with the number of redriven records.
+   * does not change. Resolves with the number of redriven records. `ids` chooses among the results of `deadLetters`.
    *
    * A dead letter cannot be redriven if its record has since been removed from the log. The call leaves such dead
    * letters in place, redrives the rest, and then rejects with `OffsetRemoved`.
    */
-  redrive(options?: { max?: number }): Promise<number>
+  redrive(options?: { max?: number; ids?: readonly string[] | undefined }): Promise<number>
   /**
    * Yields the group's events from now on, until you end the iteration. In these events, `slot` is a partition number
    * and `term` is the partition's fencing token. All peers report `joined` and `left`. The other events are reported

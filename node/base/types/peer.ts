@@ -1,9 +1,11 @@
 /** The public types for peers, namespace access, cluster members and backups. */
 
+import type { Balance, RebalanceOptions } from './balance.ts'
 import type { CommitWork, Schedules } from './commit.ts'
 import type { CodecName, PeerId, TopicName } from './common.ts'
 import type { Exchange, ExchangeOptions, ExchangeSummary } from './exchange.ts'
 import type { GroupSummary } from './group.ts'
+import type { ClusterInventory, InventoryOptions } from './inventory.ts'
 import type { Log, LogOptions, LogSummary } from './log.ts'
 import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
@@ -100,7 +102,18 @@ export interface BackupOptions {
   peer: Peer
   /** The path of the backup file. An existing file is replaced only when the new backup is complete. */
   file: string
+  /** If true, the peer first copies the topics and logs that only other peers store. Default: false. */
+  cluster?: boolean
   signal?: AbortSignal
+}
+
+/** A part of the cluster's data that a backup lacks. */
+export interface Omission {
+  /** `acknowledgements` are those of the queue with this name, or of the topic's groups and subscriptions. */
+  kind: 'topic' | 'queue' | 'log' | 'acknowledgements'
+  name: string
+  /** The missing partitions of a log. */
+  partitions?: number[]
 }
 
 export interface RestoreOptions {
@@ -123,6 +136,8 @@ export interface BackupInfo {
   version: string
   /** The backup contains everything that the peer had stored by this time, in ms since 1970. */
   time: number
+  /** What the peer did not store. Undefined if a release before 0.3.0 wrote the backup. */
+  missing?: Omission[] | undefined
   /** The size of the backup file. */
   bytes: number
 }
@@ -207,6 +222,15 @@ export interface Peer extends AsyncDisposable {
    * `InvalidOption`.
    */
   removePeer(name: string, options?: RemovePeerOptions): Promise<Member>
+  /** Returns how the partitions of logs are spread over the members, and the moves that are not complete. */
+  balance(): Promise<Balance>
+  /**
+   * Spreads the replicas and leaders of all logs evenly over the running members. Resolves with the plan as soon as it
+   * is stored. The moves then continue without this peer, and `balance()` shows what is left.
+   *
+   * Rejects with `InvalidOption`, which includes the case that a member runs an earlier version.
+   */
+  rebalance(options?: RebalanceOptions): Promise<Balance>
   /**
    * Returns the namespace with this name. A namespace corresponds to an AMQP vhost or an SQS account. You can use a
    * namespace without creating it first. Throws `InvalidOption`.
@@ -229,6 +253,11 @@ export interface Peer extends AsyncDisposable {
   readonly users: Users
   /** Lists everything that is under-replicated, which means that it has too few running replicas or voters. */
   shortfalls(): Promise<Shortfall[]>
+  /**
+   * Lists the queues, logs, subscriptions, sessions, schemas and connections of the whole cluster, with their backlogs
+   * and consumers, and what can run out on each peer. Rejects with `InvalidOption`.
+   */
+  inventory(options?: InventoryOptions): Promise<ClusterInventory>
   /** Lists the known topics, sorted by name, with the amount that this peer stores of each topic. */
   topics(): Promise<TopicStatus[]>
   /**

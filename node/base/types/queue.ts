@@ -262,9 +262,9 @@ export interface Queue<T> {
   purge(options?: { keepInFlight?: boolean }): Promise<number>
   /**
    * Moves up to `max` of this queue's dead letters (default: all) back to this queue, or to the queue named `to`.
-   * Resolves with the number of moved messages.
+   * `ids` chooses dead letters by their `id` in the dead-letter queue. Resolves with the number of moved messages.
    */
-  redrive(options?: { max?: number; to?: string }): Promise<number>
+  redrive(options?: { max?: number; to?: string; ids?: readonly string[] | undefined }): Promise<number>
   /** Counts the ready, in-flight, delayed and dead messages. */
   stats(): Promise<QueueStats>
   /** Changes the given rules on all peers, and resolves with all rules of the queue. Rejects with `InvalidOption`. */

@@ -98,8 +98,8 @@ export interface PeerStatus {
   mesh: string
   since: number
   /**
-   * `open` is the normal state. `draining` means that the peer is shutting down and rejects publishes. `full` and
-   * `failing` mean that a disk write failed within the last minute, for lack of space or for another reason.
+   * `open` is the normal state. `draining` means that the peer is shutting down and rejects publishes. `full` means
+   * that the disk is below its watermark. `full` and `failing` also mean that a write failed within the last minute.
    */
   state: 'open' | 'draining' | 'full' | 'failing'
   settings: PeerSettings
@@ -271,6 +271,8 @@ export type PeerEvent =
   | { type: 'limit-reached'; limit: string; topic?: TopicName; reason: string; time: number }
   /** A client of a protocol such as AMQP failed to log in. `user` is the user name that the client sent. */
   | { type: 'login-refused'; protocol: string; user: string; address: string; reason: string; time: number }
+  /** A user has changed something through the HTTP API or an admin API. `action` names the request and its object. */
+  | { type: 'changed'; protocol: string; user: string; address: string; action: string; time: number }
   /**
    * The users file or a TLS certificate has changed, and is now invalid. The peer keeps using the previous contents.
    */

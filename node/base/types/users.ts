@@ -25,13 +25,17 @@ export interface PasswordOptions {
 export interface UserOptions extends PasswordOptions {
   /** A user without a password can log in only with a client certificate. */
   password?: string | undefined
-  /** If true, the user may use the RabbitMQ management API, and can therefore manage all namespaces. Default: false. */
+  /** If true, the user may manage all namespaces through the HTTP API and the admin APIs. Default: false. */
   administrator?: boolean | undefined
+  /** If true, the user sees the state of the whole cluster, but no messages, and changes nothing. Default: false. */
+  readOnly?: boolean | undefined
 }
 
 export interface UserSummary {
   name: string
   administrator: boolean
+  /** Set only for a user with the read-only role. */
+  readOnly?: true
   hasPassword: boolean
   sqs: boolean
   rights: (Rights & { namespace: string })[]
@@ -54,8 +58,10 @@ export interface Users {
   remove(name: string): Promise<void>
   /** Changes the user's password. Open connections stay open. */
   setPassword(name: string, password: string, options?: PasswordOptions): Promise<void>
-  /** Grants or revokes access to the RabbitMQ management API. The password and the permissions stay unchanged. */
+  /** Grants or revokes the administrator role, which replaces the read-only role. The permissions stay unchanged. */
   setAdministrator(name: string, administrator: boolean): Promise<void>
+  /** Grants or revokes the read-only role. Rejects for an administrator, and for a user with permissions. */
+  setReadOnly(name: string, readOnly: boolean): Promise<void>
   /** Replaces the user's permissions in a namespace, such as `/`. A permission that you omit matches no name. */
   setRights(name: string, namespace: string, rights: Partial<Rights>): Promise<void>
   /** Removes the user's permissions in a namespace, and closes the user's connections to that namespace. */

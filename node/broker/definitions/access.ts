@@ -68,6 +68,7 @@ const hasAny = (object: object): boolean => Object.keys(withoutUndefined(object)
 const user = z.strictObject({
   name: text,
   administrator: flag,
+  readOnly: flag,
   password: text.max(limits.passwordCharsMax).optional(),
   sqs: flag,
   credentials: z
@@ -91,13 +92,14 @@ export function userKinds({ users, parameters }: DefinitionParts): Record<string
   return {
     users: kindOf(user, {
       id: ['name'],
-      defaults: { administrator: false, sqs: false, credentials: {} },
+      defaults: { administrator: false, readOnly: false, sqs: false, credentials: {} },
       list: () =>
         accounts.all().map((account) => {
           const { hash, secret } = account.password ?? {}
           const scram = Object.fromEntries(scramHashes.map((each) => [each, account.scramKeys(each)]))
           const credentials = { hash, secret, scram: hasAny(scram) ? scram : undefined }
-          return { name: account.name, administrator: account.isAdministrator, sqs: secret !== undefined, credentials }
+          const { name, isAdministrator: administrator, isReadOnly: readOnly } = account
+          return { name, administrator, readOnly, sqs: secret !== undefined, credentials }
         }),
       async find({ name, password, credentials }, listed) {
         if (password !== undefined && credentials !== undefined)
@@ -106,14 +108,16 @@ export function userKinds({ users, parameters }: DefinitionParts): Record<string
         const isRight = account && password !== undefined && (await accounts.hasPassword(account, password))
         return listed && { ...listed, ...(isRight && { password }) }
       },
-      check({ name, password, sqs, credentials }) {
+      check({ name, administrator, readOnly, password, sqs, credentials }) {
         checkUserName(name)
+        if (administrator && readOnly) throw problem('readOnly', 'an administrator cannot be read-only')
         if (sqs) checkSqsName(name)
         if (password === undefined && sqs !== (credentials?.secret !== undefined))
           throw problem('sqs', 'it can be changed only together with the password, which is the secret key')
       },
-      async put({ name, administrator = false, password, sqs, credentials = {} }, _, changed) {
+      async put({ name, administrator = false, readOnly = false, password, sqs, credentials = {} }, _, changed) {
         await users.ensure(name, administrator)
+        await users.setReadOnly(name, readOnly)
         if (password === undefined && changed.includes('credentials')) await users.setCredentials(name, credentials)
         if (password !== undefined && (changed.includes('password') || changed.includes('sqs')))
           await users.setPassword(name, password, { sqs: sqs === true })

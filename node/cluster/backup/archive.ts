@@ -1,7 +1,7 @@
 /**
  * The backup format: a gzipped tar file, so gzip's checksum and length cover the whole archive. See docs/backup.md.
  *
- *     backup.json                     the peer, the time of the backup, and the archive's format version
+ *     backup.json                     the peer, the time of the backup, the omissions, and the archive's format version
  *     format, key, state/mesh-hash    as in the data directory
  *     state/rows-N                    the state database, in pieces: see `state.ts`
  *     topics/TOPIC/OFFSET.seg         as in the data directory; index files are rebuilt at the first start
@@ -24,16 +24,24 @@ export interface ArchiveEntry {
   content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 }
 
-export type Origin = Pick<BackupInfo, 'peer' | 'name' | 'version' | 'time'>
+export type Origin = Pick<BackupInfo, 'peer' | 'name' | 'version' | 'time' | 'missing'>
 
 const format = 1
 const [firstEntry, lastEntry] = ['backup.json', 'end.json']
 const printable = z.string().regex(/^\P{C}*$/u)
+const omissions = z.array(
+  z.object({
+    kind: z.enum(['topic', 'queue', 'log', 'acknowledgements']),
+    name: printable,
+    partitions: z.array(z.int().min(0)).optional(),
+  }),
+)
 const first = z.object({
   peer: printable,
   name: printable.optional(),
   version: printable,
   time: z.int().min(0).max(limits.timeMsMax),
+  missing: omissions.optional(),
 })
 /** The entry names that may be unpacked. This prevents an archive from writing outside the target directory. */
 const names = /^(format|key|state\/(mesh-hash|rows-\d+)|topics\/[\w=-][\w=.-]*\/(name|\d{16}\.seg))$/
@@ -147,7 +155,7 @@ function originIn(file: string, json: Record<string, unknown> | undefined): Orig
 /** Parses a small JSON entry. Returns undefined if the entry is too large or is not JSON. */
 async function jsonIn(content: AsyncIterable<Uint8Array>): Promise<Record<string, unknown> | undefined> {
   let text = Buffer.alloc(0)
-  for await (const piece of content) if (text.length < limits.backupPieceBytes) text = Buffer.concat([text, piece])
+  for await (const piece of content) if (text.length < limits.backupJsonBytesMax) text = Buffer.concat([text, piece])
   const value = jsonOf(text)
   return value === undefined ? undefined : Object(value)
 }

@@ -20,7 +20,7 @@ import { readArchive } from './archive.ts'
 
 /** The source of a backup. Both embedded peers and clients of the local API implement this interface. */
 export interface Archiver {
-  archive(): Promise<Readable>
+  archive(isWhole?: boolean): Promise<Readable>
 }
 
 /** A counter that makes the temporary file names of one process unique. */
@@ -28,7 +28,8 @@ let drafts = 0
 
 export async function createBackup(options: BackupOptions): Promise<BackupInfo> {
   checkObject('options', options)
-  const { signal } = options
+  const { signal, cluster = false } = options
+  if (typeof cluster !== 'boolean') throw invalidArgument('cluster', cluster, 'true or false')
   const peer: (Peer & Partial<Archiver>) | undefined = options.peer
   if (peer?.archive === undefined) throw invalidOption('peer', 'takes what `createPeer` or `connectPeer` returned')
   const file = pathOf('file', options.file)
@@ -40,7 +41,7 @@ export async function createBackup(options: BackupOptions): Promise<BackupInfo> 
     throw new GrapevineError('InvalidOption', `${file} cannot be written: ${error.message}`, { option: 'file' }, error)
   })
   try {
-    await save(await peer.archive(), handle, signal)
+    await save(await peer.archive(cluster), handle, signal)
     const info = await verifyBackup({ file: draft, signal })
     await rename(draft, file)
     await syncFolder(dirname(file))
@@ -52,7 +53,7 @@ export async function createBackup(options: BackupOptions): Promise<BackupInfo> 
   }
 }
 
-export async function verifyBackup(options: Omit<BackupOptions, 'peer'>): Promise<BackupInfo> {
+export async function verifyBackup(options: Omit<BackupOptions, 'peer' | 'cluster'>): Promise<BackupInfo> {
   checkObject('options', options)
   return readArchive(pathOf('file', options.file), async () => undefined, options.signal)
 }

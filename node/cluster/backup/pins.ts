@@ -56,12 +56,13 @@ export interface PinningDisk extends Disk {
 }
 
 export function pinningDisk(disk: Disk): PinningDisk {
-  const { bytesMax, isMemory, syncsLate } = disk
+  const { bytesMax, isMemory, syncsLate, room } = disk
   const all = new Set<Pins>()
   return {
     bytesMax,
     isMemory,
     syncsLate,
+    room,
     open: (path, options) => disk.open(path, options),
     list: (folder) => disk.list(folder),
     remove(path) {

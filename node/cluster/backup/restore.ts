@@ -10,12 +10,13 @@ import { checkObject, invalidArgument } from '../../base/validate.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { systemRandom } from '../../network/host/system.ts'
 import { makeFolder, syncFolder, systemDisk } from '../../storage/store/disk.ts'
+import { synced } from '../../storage/store/feed-state.ts'
 import { checkFolder } from '../../storage/store/folder.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import { openState } from '../../storage/store/state.ts'
 import { type ArchiveEntry, entryOf, invalidBackup, readArchive } from './archive.ts'
 import { pathOf } from './backup.ts'
-import { restorePiece } from './state.ts'
+import { restoredKey, restorePiece } from './state.ts'
 
 /**
  * The subdirectory into which the archive is unpacked first. A peer refuses to start in a directory that contains it
@@ -90,7 +91,9 @@ async function unpack(file: string, folder: string, signal: AbortSignal | undefi
       ? restorePiece(state, await buffer(entry.content as AsyncIterable<Uint8Array>))
       : writeFile(disk, entry)
   try {
-    return await readArchive(file, onEntry, signal)
+    const info = await readArchive(file, onEntry, signal)
+    await state.put(restoredKey, Buffer.from(info.peer), synced)
+    return info
   } catch (error) {
     // Damage can surface as a parse error, because the checksum is verified only at the end of the archive.
     throw error instanceof WireError ? invalidBackup(file, `is damaged (${error.message})`, error) : error

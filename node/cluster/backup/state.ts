@@ -29,6 +29,8 @@ const promises = 'log/promised/'
 const secrets = 'secret/'
 /** Tells the peer's arbiter that it has lost its promises. */
 const restored = { type: 'put' as const, key: 'claim/restored', value: Buffer.from('true') }
+/** Holds the id of the peer that was backed up, until the restored peer has caught up. */
+export const restoredKey = 'restored-from'
 const noPromise = Buffer.from('{}')
 
 /**

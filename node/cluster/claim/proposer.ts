@@ -31,7 +31,7 @@ export class Proposer {
   /** How far the next ballot's round is above the highest round that this proposer has seen. */
   #step = 1
   #needsElection = false
-  /** The peers that did not respond in the last attempt. */
+  /** The peers that did not respond in the last whole attempt. Empty if a competing proposer was faster. */
   missing: readonly string[] = []
   /** True if the council rejected the name because its table of names is full. */
   isFull = false
@@ -51,7 +51,7 @@ export class Proposer {
     const { rounds } = keeper
     const stopped = new Promise((resolve) => signal.addEventListener('abort', resolve))
     for (let tries = 0; !signal.aborted && !keeper.term.aborted && !this.isFull; tries++) {
-      const { council, term } = keeper
+      const [{ council, term }, { missing }] = [keeper, this]
       if (keeper.isVacant || this.#needsElection) {
         this.#needsElection = false
         await Promise.race([keeper.elect(), stopped])
@@ -60,6 +60,7 @@ export class Proposer {
         const ms = keeper.attemptMs(tries)
         const decided = await rounds.within(ms, [signal, term], (over) => this.#attempt(council, over))
         if (decided !== undefined) return decided
+        if (signal.aborted && tries > 0) this.missing = missing
       }
       // Randomise the back-off, so that one of several competing proposers completes both phases.
       const backoffMs = Math.min(limits.claimRetryMsMax, limits.claimRetryMsMin * 2 ** tries)
@@ -140,7 +141,7 @@ export class Proposer {
     // Other claims raise the promised round while this proposer backs off. Without a growing step, each of its ballots
     // would already be too low when it is sent.
     if (hasRefusal(round, 'outbid')) this.#step = Math.min(limits.claimRoundStepMax, 2 * this.#step)
-    this.missing = arbiters.filter((peer) => !round.agreed.has(peer))
+    this.missing = hasRefusal(round, 'outbid') ? [] : arbiters.filter((peer) => !round.agreed.has(peer))
     this.isFull = hasRefusal(round, 'full')
     // `sealed` means that a peer has begun to replace the council. That peer may have crashed, so after a few attempts
     // we complete the election ourselves.

@@ -103,8 +103,9 @@ export class Succession {
     const { members, rounds, expectPeers } = this.#options
     await members.met(signal)
     const lacking = () => expectPeers - members.known().length
-    while (!signal.aborted && expectPeers > 1 && lacking() > 0) await rounds.pause(50, [signal])
-    this.missing = members.untried()
+    const mustWait = () => (expectPeers > 1 && lacking() > 0) || members.unanswered().length > 0
+    while (!signal.aborted && mustWait()) await rounds.pause(50, [signal])
+    this.missing = [...new Set([...members.untried(), ...members.unanswered()])]
     if (expectPeers > 1 && lacking() > 0) this.missing = [`${lacking()} of ${expectPeers} expected peers`]
     return !signal.aborted
   }

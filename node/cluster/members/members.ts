@@ -28,6 +28,8 @@ export interface MembersOptions {
    * concluded that it is alone.
    */
   searched(): Promise<void>
+  /** Returns the addresses and DNS names in `join`, and whether one of them has led to a peer, be it this peer. */
+  joins(): { readonly targets: readonly string[]; readonly isAnswered: boolean }
 }
 
 /** A member that counts in cluster-wide decisions, such as the choice of the council. */
@@ -59,6 +61,7 @@ export class Members {
   readonly entries: MemberEntries
   readonly #options: MembersOptions
   readonly #inMemory = new Set<PeerId>()
+  readonly #lowOnDisk = new Set<PeerId>()
   readonly #absences = new Map<PeerId, Absence>()
   readonly #offPresence: () => void
   #ticking: Timer | undefined
@@ -124,6 +127,29 @@ export class Members {
   /** The cards of version 0.1.0 do not say this, so only a peer that is known to run in memory has no disk. */
   hasDisk(peer: PeerId): boolean {
     return this.cardOf(peer)?.storage !== 'memory'
+  }
+
+  isLowOnDisk(peer: PeerId): boolean {
+    return this.cardOf(peer)?.lowSince !== undefined
+  }
+
+  /** Whether the peer has had room for longer than this peer, and therefore has the records that this peer refused. */
+  hasOutlasted(peer: PeerId): boolean {
+    const sinceOf = (each: PeerId) => this.cardOf(each)?.lowSince ?? Number.POSITIVE_INFINITY
+    return sinceOf(peer) > sinceOf(this.me)
+  }
+
+  get isAnyLowOnDisk(): boolean {
+    return this.#lowOnDisk.size > 0 || this.isLowOnDisk(this.me)
+  }
+
+  /** Whether half of the running members with a disk are low on it, so that new records may find no majority. */
+  get areLowOnDisk(): boolean {
+    if (!this.isAnyLowOnDisk) return false
+    const withDisk = this.cards().filter(({ storage }) => storage !== 'memory')
+    return (
+      withDisk.length > 0 && 2 * withDisk.filter(({ lowSince }) => lowSince !== undefined).length >= withDisk.length
+    )
   }
 
   /** Returns the peer's zone. For an absent member, that is the zone of its last run. */
@@ -196,6 +222,22 @@ export class Members {
     return this.#options.friends().untried()
   }
 
+  get isJoining(): boolean {
+    return this.#options.joins().targets.length > 0
+  }
+
+  /**
+   * Returns the targets in `join` while this peer knows no other member, and none of them has answered. Such a peer
+   * must not found a cluster. A peer that finds itself among its targets is one of the cluster's first peers.
+   */
+  unanswered(): readonly string[] {
+    const { me, joins } = this.#options
+    const { targets, isAnswered } = joins()
+    if (targets.length === 0 || isAnswered || this.entries.hasRemovals) return []
+    const known = [...this.cards().map(({ peer }) => peer), ...this.entries.peers(), ...this.#absences.keys()]
+    return known.some((peer) => peer !== me) ? [] : targets
+  }
+
   /** Resolves when this peer has tried to reach every peer that it knows of, or when `signal` aborts. */
   async met(signal?: AbortSignal): Promise<void> {
     const { clock, searched } = this.#options
@@ -214,6 +256,8 @@ export class Members {
   }
 
   #onCard(peer: PeerId): void {
+    if (this.isLowOnDisk(peer)) this.#lowOnDisk.add(peer)
+    else this.#lowOnDisk.delete(peer)
     const card = this.cardOf(peer)
     if (card === undefined) {
       if (this.#inMemory.delete(peer)) this.#beginAbsence(peer, true)

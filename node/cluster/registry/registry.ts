@@ -116,6 +116,14 @@ export class Registry {
     return this.#table.total
   }
 
+  /** What counts towards the size limits. */
+  get used(): { entries: number; bytes: number } {
+    return {
+      entries: this.#table.live.size - this.#abandoned.count,
+      bytes: this.#table.liveBytes - this.#abandoned.bytes,
+    }
+  }
+
   get counts(): { live: number; ended: number } {
     return { live: this.#table.live.size, ended: this.#table.endedCount }
   }

@@ -52,13 +52,11 @@ export const storedSettings = z.looseObject({
   inherits: backlogRules.optional(),
   /** For a terminated log: the end offset of each partition. */
   terminatedAt: z.array(z.number()).optional(),
-  /** For each partition that was given more replicas than its log was created with: their number. */
-  moreReplicas: z.record(z.string(), z.int().min(1).max(5)).optional(),
   /** What only the gateway for Pulsar interprets. Kafka's clients replace `properties` as a whole. */
   pulsar: z.record(z.string(), z.unknown()).optional(),
 })
 export type StoredSettings = z.infer<typeof storedSettings>
-export const settingFields = { maps: ['properties', 'defaults', 'pulsar', 'moreReplicas'] }
+export const settingFields = { maps: ['properties', 'defaults', 'pulsar'] }
 
 const unset: StoredSettings = {}
 

@@ -73,6 +73,12 @@ export class Tickets {
     return undefined
   }
 
+  /** Returns when each invite expires that can still admit a peer. */
+  expiries(secret: Secret): number[] {
+    const valid = [...this.#terms.values()].filter((terms) => !terms.usedBy && this.#endOf(terms, secret) === undefined)
+    return valid.map(({ expiresAt }) => expiresAt)
+  }
+
   #endOf(terms: Terms, secret: Secret): TicketRefusal | undefined {
     if (terms.secret !== hashOf(secret.key)) return 'unknown'
     return this.#ports.clock.now() >= terms.expiresAt ? 'expired' : undefined

@@ -151,7 +151,8 @@ export class Channel {
       return undefined
     const { pattern, envelope } = alike
     let size = pattern.bodySizeAt(bytes, at)
-    if (size === 0 || !this.publisher.producer.takesAlike(envelope)) return undefined
+    if (size === 0 || this.session.admit() !== undefined || !this.publisher.producer.takesAlike(envelope))
+      return undefined
     const bodies: Uint8Array[] = []
     let [next, sum] = [at, 0]
     for (; size > 0; size = pattern.bodySizeAt(bytes, next)) {
@@ -217,6 +218,7 @@ export class Channel {
     const { tag } = options
     const { outbox, budget, takesCancels } = this.session
     const consumer = new Consumer({
+      connection: this.session.client,
       ...options,
       prefetch: this.prefetch,
       sharedRoom: () => this.#sharedRoom,
@@ -282,6 +284,10 @@ export class Channel {
     return new Promise((resolve) => {
       this.#onIdle = resolve
     })
+  }
+
+  get isBusy(): boolean {
+    return this.#isBusy
   }
 
   /** Closes the channel. Resolves when its unacknowledged messages have been requeued. */
@@ -407,6 +413,11 @@ export class Channel {
 
   #dispatch(method: Method, content: Content | undefined): Promise<void> | void {
     if (content !== undefined && method.name === 'basic.publish') {
+      const admitted = this.session.admit()
+      if (admitted !== undefined) {
+        const kept = detached(content)
+        return admitted.then(() => (this.#state === 'open' ? this.#dispatch(method, kept) : undefined))
+      }
       if (this.transaction === undefined) return this.publisher.publish(method.fields, content)
       this.transaction.publish(method.fields, content)
       return

@@ -1,4 +1,5 @@
 /** Implements an AMQP connection. It performs the handshake, owns the channels, and handles heartbeats and closing. */
+
 import assert from 'node:assert/strict'
 import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
@@ -6,6 +7,7 @@ import { version } from '../../base/version.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { ChannelInfo, ConsumerInfo } from '../../broker/connections.ts'
 import { brokerErrors } from '../../broker/errors.ts'
+import type { Shortage } from '../../broker/pressure.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
 import { Confirms } from '../kit/confirms.ts'
@@ -116,6 +118,10 @@ export class Connection implements Session, Conversation {
     }
   }
 
+  get client(): ClientConnection {
+    return this.#client
+  }
+
   *consumers(): Generator<ConsumerInfo> {
     const { name: connection, namespace, user } = this.#client.describe()
     for (const [channel, { consumers }] of this.#channels)
@@ -134,6 +140,10 @@ export class Connection implements Session, Conversation {
   wait(change: 1 | -1): void {
     this.consumerCount += change
     this.#client.served.wait(change)
+  }
+
+  admit(): Promise<void> | undefined {
+    return this.#client.admit()
   }
 
   hold(bytes: number): void {
@@ -166,13 +176,17 @@ export class Connection implements Session, Conversation {
   }
 
   onAlone(isAlone: boolean): void {
-    this.onBlocked(isAlone, 'no other member can store a second copy')
+    this.#tellBlocked(isAlone ? 'no other member can store a second copy' : undefined)
   }
 
-  onBlocked(isBlocked: boolean, reason = 'low on disk'): void {
+  onBlocked(shortage: Shortage | undefined): void {
+    this.#tellBlocked(shortage && `low on ${shortage}`)
+  }
+
+  #tellBlocked(reason: string | undefined): void {
     if (!this.#takesBlocked) return
-    if (isBlocked) this.outbox.method(0, 'connection.blocked', { reason })
-    else this.outbox.method(0, 'connection.unblocked')
+    if (reason === undefined) this.outbox.method(0, 'connection.unblocked')
+    else this.outbox.method(0, 'connection.blocked', { reason })
   }
 
   onForced(reason: string): void {
@@ -323,6 +337,8 @@ export class Connection implements Session, Conversation {
   async #answerClose(): Promise<void> {
     const { clock } = this.#broker
     this.#state = 'closed'
+    // As in RabbitMQ, a blocked client cannot close. It would take the answer to mean that its messages have arrived.
+    if ([...this.#channels.values()].some((channel) => channel.isBusy)) await this.#client.unblocked
     const busy = [...this.#channels.values()].flatMap((channel) => channel.idle() ?? [])
     if (busy.length > 0) await waitAtMost(clock, limits.amqpCloseMs, Promise.all(busy))
     await waitAtMost(clock, limits.amqpCloseMs, this.#release().catch(this.#reporting))

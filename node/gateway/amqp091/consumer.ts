@@ -4,7 +4,7 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import type { ConsumeOptions, Consumer as CoreConsumer, Delivery, Sink } from '../../broker/consumer.ts'
+import type { Connected, ConsumeOptions, Consumer as CoreConsumer, Delivery, Sink } from '../../broker/consumer.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import { type Source, sourceOf } from './deliveries.ts'
 import type { DeliveryTemplate } from './outbox.ts'
@@ -12,6 +12,7 @@ import type { DeliveryTemplate } from './outbox.ts'
 export interface ConsumerParts extends Omit<ConsumeOptions, 'credit'> {
   tag: string
   queue: BrokerQueue
+  connection: Connected
   noAck: boolean
   timeoutMs: number | undefined
   /** The maximum number of unacknowledged messages, or 0 for no limit. */
@@ -62,6 +63,11 @@ export class Consumer implements Sink {
   describe(): Pick<ConsumerParts, 'tag' | 'prefetch' | 'isExclusive'> & { queue: string; acknowledges: boolean } {
     const { tag, prefetch, isExclusive, queue, noAck } = this.#parts
     return { tag, prefetch, isExclusive, queue: queue.name, acknowledges: !noAck }
+  }
+
+  holding() {
+    const { connection, tag: name, prefetch } = this.#parts
+    return { connection, name, prefetch, unacknowledged: this.held }
   }
 
   /** Registers the consumer with its queue. Deliveries begin only after `start`. Rejects with `BrokerError`. */

@@ -1,4 +1,5 @@
 /** The state and services that all channels of a connection share. */
+import type { Connected } from '../../broker/consumer.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
 import type { Gets } from './gets.ts'
@@ -6,6 +7,7 @@ import type { MethodName } from './methods.ts'
 import type { Outbox } from './outbox.ts'
 
 export interface Session {
+  readonly client: Connected
   readonly scope: Scope
   readonly user: string
   /** Whether the user may publish with the `user_id` of another user. */
@@ -17,6 +19,8 @@ export interface Session {
   readonly consumerCount: number
   /** Whether the client supports consumer cancel notifications. */
   readonly takesCancels: boolean
+  /** Returns a promise while publishers are blocked. */
+  admit(): Promise<void> | undefined
   /** Adds `bytes` to the total of published bytes that are not stored yet. A high total throttles the client. */
   hold(bytes: number): void
   /** Adds one request to the client's statistics. */

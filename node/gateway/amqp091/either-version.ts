@@ -4,6 +4,7 @@
  */
 
 import type { ChannelInfo, ConsumerInfo } from '../../broker/connections.ts'
+import type { Shortage } from '../../broker/pressure.ts'
 import type { Conversation, ConversationStatus } from '../kit/connection.ts'
 import { Steps } from '../kit/steps.ts'
 import { Connection, type ConnectionParts } from './connection.ts'
@@ -34,8 +35,8 @@ export class EitherVersion implements Required<Conversation> {
     this.#chosen?.onRoom()
   }
 
-  onBlocked(isBlocked: boolean): void {
-    this.#chosen?.onBlocked(isBlocked)
+  onBlocked(shortage: Shortage | undefined): void {
+    this.#chosen?.onBlocked?.(shortage)
   }
 
   onAlone(isAlone: boolean): void {

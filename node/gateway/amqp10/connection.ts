@@ -70,8 +70,6 @@ export class Connection implements Conversation {
     this.#container?.resume()
   }
 
-  onBlocked(): void {}
-
   onForced(reason: string): void {
     this.#fail(new AmqpError('amqp:connection:forced', reason))
   }

@@ -111,14 +111,14 @@ export class IncomingLink extends Link {
     output.settle(id, txnId === undefined ? outcome : composite('transactional-state', { txnId, outcome }))
   }
 
-  #send({ format, txnId }: Arrival, bytes: Buffer, target: Destination | undefined): Promise<void> {
+  #send({ format, txnId, isSettled }: Arrival, bytes: Buffer, target: Destination | undefined): Promise<void> {
     const { client, jms, transactions } = this.parts.connection
     if (format !== 0) throw new AmqpError('amqp:not-implemented', `the message format ${format} is not supported`)
     const { message, to } = messageIn(bytes, client.clock.now())
     const destination = target ?? to
     if (destination === undefined)
       throw new AmqpError('amqp:precondition-failed', 'a message on a link without an address needs the field to')
-    return (txnId === undefined ? jms : transactions.get(txnId)).send(destination, message)
+    return (txnId === undefined ? jms : transactions.get(txnId)).send(destination, message, { isAwaited: !isSettled })
   }
 }
 

@@ -29,7 +29,7 @@ let files: Promise<Files> | undefined
  * console fetches all data through routes that do need a token.
  */
 export function pageRoutes(app: FastifyInstance): void {
-  const config = { isPublic: true }
+  const config = { needs: 'nothing' } as const
   app.get('/', { config }, async (_request, reply) => reply.type(typeOf('.html')).send(await fileAt('index.html')))
   app.get<{ Params: { name: string } }>('/assets/:name', { config }, async ({ params: { name } }, reply) => {
     const bytes = await fileAt(`assets/${name}`)

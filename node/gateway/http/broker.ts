@@ -125,6 +125,7 @@ export interface BrokerLogGroup extends LogGroup<Uint8Array> {
 
 /** The methods and fields that a peer in this process has in addition to the public `Peer` interface. */
 interface LocalPeer extends Peer {
+  queues(isWanted?: (name: string) => boolean): Promise<QueueSummary[]>
   kept(): Promise<Kept>
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   readonly bindings: Bindings
@@ -149,6 +150,8 @@ export interface ApiBroker {
   group(topic: string, name: string, options: GroupOptions): BrokerGroup
   queue(name: string, options: Omit<QueueOptions, 'codec'>): BrokerQueue
   log(name: string, options?: Omit<LogOptions, 'codec'>): BrokerLog
+  /** Lists queues. The limit on the length of the list applies after `isWanted`. */
+  queues(isWanted: (name: string) => boolean): Promise<QueueSummary[]>
   /** Returns the steps of a transaction. Throws `ApiFailed` if the peer has none. */
   producerCalls(): ProducerCalls
   /**
@@ -184,6 +187,8 @@ export interface ApiBroker {
    * to `BrokerQueue.receive`.
    */
   held(): ReadonlyMap<object, number>
+  /** The consumers of queues that the inventory lists with their clients. */
+  readonly consumers: LocalBroker['connections']['consumers']
 }
 
 export function apiBrokerOf(peer: Peer): ApiBroker {
@@ -205,6 +210,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
       if (calls === undefined) throw new GrapevineError('ApiFailed', 'this peer has no transactions', { status: 404 })
       return calls
     },
+    queues: async (isWanted) => (await (peer as LocalPeer).queues(isWanted)).filter(({ name }) => isWanted(name)),
     kept: async () => local.kept?.() ?? { groups: [], queues: [] },
     subscriptions: async (on) => local.subscriptions?.(on) ?? [],
     watch: () => local.broker?.watch() ?? peer.events(),
@@ -221,6 +227,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
         : undefined
     },
     serving: local.broker?.serving ?? new Set(),
+    consumers: local.broker?.connections.consumers ?? new Set(),
     held: () => local.broker?.held() ?? new Map(),
   }
 }

@@ -6,6 +6,7 @@ import { Wakeup } from '../../base/async.ts'
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConsumeOptions } from '../../base/types.ts'
+import type { Connected } from '../../broker/consumer.ts'
 import type { Connection } from '../served.ts'
 import {
   type ApiBroker,
@@ -26,8 +27,14 @@ import { type Suspects, suspectsOf } from './suspects.ts'
  * Serves one consumer over a WebSocket. If the URL has the query parameter `batches`, one WebSocket message may contain
  * several records. Older releases ignore that parameter.
  */
-export function serveConsume(socket: WebSocket, broker: ApiBroker, query: object, connection: Connection): void {
-  const session = new ConsumerSession(socket, broker, 'batches' in query)
+export function serveConsume(
+  socket: WebSocket,
+  broker: ApiBroker,
+  query: object,
+  connection: Connection,
+  client: Connected,
+): void {
+  const session = new ConsumerSession(socket, broker, 'batches' in query, client)
   connection.holds(() => session.heldCount)
   connection.wait(1)
 }
@@ -47,12 +54,14 @@ class ConsumerSession {
   readonly #socket: WebSocket
   readonly #channel: Channel
   readonly #broker: ApiBroker
+  readonly #client: Connected
   readonly #takesBatches: boolean
   readonly #suspects: Suspects
   readonly #batcher = new RecordBatcher((records) => this.#send(records))
   readonly #held = new Map<number, HeldRecord>()
   #group: Consumable | undefined
   #topic = ''
+  #unlist: (() => void) | undefined
   #asked: ConsumeOptions = {}
   /**
    * True if the group delivers records in order. If so, a nack also requeues every record that the client has not yet
@@ -85,7 +94,8 @@ class ConsumerSession {
   #ending = false
   #renewal: NodeJS.Timeout | undefined
 
-  constructor(socket: WebSocket, broker: ApiBroker, takesBatches: boolean) {
+  constructor(socket: WebSocket, broker: ApiBroker, takesBatches: boolean, client: Connected) {
+    this.#client = client
     this.#socket = socket
     this.#broker = broker
     this.#takesBatches = takesBatches
@@ -125,6 +135,14 @@ class ConsumerSession {
     const { leaseMs = limits.groupLeaseMs, visibilityMs = limits.queueVisibilityMs } = opening.options
     this.#consume(this.#group)
     this.#setVisibility(opening.queue ? visibilityMs : leaseMs)
+    if (opening.queue) this.#list(concurrency)
+  }
+
+  #list(prefetch: number): void {
+    const holding = () => ({ connection: this.#client, prefetch, unacknowledged: this.#held.size })
+    const listed = { queue: this.#topic, sink: { holding } }
+    this.#broker.consumers.add(listed)
+    this.#unlist = () => this.#broker.consumers.delete(listed)
   }
 
   /**
@@ -398,6 +416,7 @@ class ConsumerSession {
     this.#ending = true
     this.#settled.wake()
     clearInterval(this.#renewal)
+    this.#unlist?.()
     this.#leave()
     for (const record of this.#batcher.takeBack()) returnUnused(record)
     for (const { record, taken } of this.#held.values()) (taken ? this.#returnTried : this.#returnUntaken)(record)

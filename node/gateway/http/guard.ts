@@ -1,8 +1,7 @@
 /**
- * Decides whether a request to the local API is allowed. Listening on loopback is not enough protection, because any
- * website can make a browser send requests there. A request must therefore meet three conditions:
- * - It has the API token.
- * - Its `Host` header names a loopback address. This prevents DNS rebinding. A `plain` API accepts any host.
+ * Reads the addresses of HTTP ports and the headers of their requests. Listening on loopback is not enough protection,
+ * because any website can make a browser send requests there. A request must therefore meet two conditions:
+ * - Its `Host` header names a loopback address. This prevents DNS rebinding. Other ports accept any host.
  * - Its `Origin` header, if present, does not name another site.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
@@ -32,7 +31,7 @@ export function parseHostPort(listen: string, option: string): ListenAddress {
 export function parseListen(listen: string, isPlain = false): ListenAddress {
   const where = parseHostPort(listen, 'api')
   if (!isPlain && !isLoopback(where.host)) {
-    const sentence = `api ${listen} is not on loopback: use 127.0.0.1, ::1 or localhost, or add \`?plain\` to send the token unencrypted`
+    const sentence = `api ${listen} is not on loopback: use 127.0.0.1, ::1 or localhost, set --tls-cert and --tls-key, or add \`?plain\` to send the token unencrypted`
     throw new GrapevineError('InvalidOption', sentence, { option: 'api' })
   }
   return where
@@ -61,23 +60,13 @@ export interface RequestHeaders {
 export const socketProtocol = 'grapevine'
 const tokenProtocol = 'token.'
 
-/**
- * Returns the reason for refusing a request, or undefined if the request is allowed. If `isToken` is undefined, the
- * request needs no token.
- */
-export function refusalOf(
-  headers: RequestHeaders,
-  isToken: ((given: string) => boolean) | undefined,
-  isOnLoopback = true,
-): Refusal | undefined {
+/** Returns the reason for refusing a request, or undefined if the request is allowed. */
+export function refusalOf(headers: RequestHeaders, isOnLoopback: boolean): Refusal | undefined {
   const host = authorityOf(`http://${headers.host ?? ''}`)
   if (!host || (isOnLoopback && !isLoopback(host.name)))
     return { status: 403, message: 'the Host header names no loopback address' }
   if (headers.origin !== undefined && authorityOf(headers.origin)?.whole !== host.whole) {
     return { status: 403, message: 'requests from pages of other origins are refused' }
-  }
-  if (isToken !== undefined && !isToken(tokenOf(headers))) {
-    return { status: 401, message: 'the token is missing or wrong: it is in the file `token` of the data directory' }
   }
   return undefined
 }
@@ -98,7 +87,14 @@ function readAuthority(url: string): Authority {
   return { name: hostname.replace(/^\[|\]$/g, ''), whole: host }
 }
 
-function tokenOf({ authorization = '', 'sec-websocket-protocol': protocols = '' }: RequestHeaders): string {
+export function basicCredentialsIn(authorization = ''): { name: string; password: string } | undefined {
+  const encoded = /^Basic +(.*)$/i.exec(authorization)?.[1]
+  if (encoded === undefined) return undefined
+  const [, name = '', password = ''] = /^([^:]*):(.*)$/s.exec(Buffer.from(encoded, 'base64').toString()) ?? []
+  return { name, password }
+}
+
+export function tokenOf({ authorization = '', 'sec-websocket-protocol': protocols = '' }: RequestHeaders): string {
   const bearer = /^Bearer (.+)$/i.exec(authorization)?.[1]
   const protocol = protocols.split(/, */).find((each) => each.startsWith(tokenProtocol))
   return bearer ?? protocol?.slice(tokenProtocol.length) ?? ''

@@ -23,26 +23,28 @@ export function describeApi(): object {
     const [method = '', path = ''] = route.split(' ')
     paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(definition) }
   }
-  for (const [path, summary] of Object.entries(sockets)) paths[path] = { get: socketOperation(summary) }
+  for (const [path, { summary }] of Object.entries(sockets)) paths[path] = { get: socketOperation(summary) }
   return {
     openapi: '3.1.0',
     info: {
       title: 'Grapevine: the local API of a peer',
       version,
       description:
-        'The API listens on loopback. Every request needs the token from the file `token` in the data directory of the peer. The only exceptions are the files of the web console and `/v1/session`. Requests from another origin or for another host are refused.',
+        'Every request needs the password of a user, or the token from the file `token` in the data directory of the peer. The only exceptions are the files of the web console and `/v1/session`. Requests from another origin are refused.',
       license: { name: 'MIT', identifier: 'MIT' },
     },
-    security: [{ token: [] }],
+    security: [{ token: [] }, { user: [] }],
     paths,
-    components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } },
+    components: {
+      securitySchemes: { token: { type: 'http', scheme: 'bearer' }, user: { type: 'http', scheme: 'basic' } },
+    },
   }
 }
 
-function operationOf({ summary, answers, type = 'application/json', query, body, isPublic }: Definition): object {
+function operationOf({ summary, answers, type = 'application/json', query, body, needs }: Definition): object {
   return {
     summary: summary,
-    ...(isPublic && { security: [] }),
+    ...(needs === 'nothing' && { security: [] }),
     ...(query && { parameters: parametersOf(schemaOf(query)) }),
     ...(body && { requestBody: { required: true, content: { 'application/json': { schema: schemaOf(body) } } } }),
     responses: { 200: { description: answers?.description ?? '{}', content: { [type]: {} } }, default: failure },

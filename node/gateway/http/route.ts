@@ -1,8 +1,11 @@
 /** Serves routes: checks each request against its definition in `api/`, and calls its handler. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { z } from 'zod'
+import { limits } from '../../base/limits.ts'
 import type { Api, Route } from './api/api.ts'
 import type { Answers, Definition, Definitions } from './api/definition.ts'
+import type { Need } from './api/need.ts'
+import type { Caller } from './caller.ts'
 import { checkShape } from './frame.ts'
 
 type Checked<D, K extends string> = D extends Record<K, infer S> ? z.output<S> : undefined
@@ -19,7 +22,13 @@ export type Handlers<D> = {
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    isPublic?: boolean
+    /** A route without this field needs the peer's token. */
+    needs?: Need
+    isRoutine?: boolean | undefined
+  }
+  interface FastifyRequest {
+    /** Set unless the route needs nothing. */
+    apiCaller: Caller
   }
 }
 
@@ -37,13 +46,15 @@ export const withoutSchemas = {
 }
 
 export function register<D extends Definitions>(app: FastifyInstance, definitions: D, handlers: Handlers<D>): void {
-  for (const [route, { type, isPublic = false, query, body, answers }] of Object.entries<Definition>(definitions)) {
+  for (const [route, definition] of Object.entries<Definition>(definitions)) {
+    const { type, needs, isRoutine, shows, query, body, answers } = definition
     const [method = '', url = ''] = route.split(' ')
     const handle = handlers[route as keyof D] as Handler<unknown, unknown, unknown>
     app.route({
       method,
       url,
-      config: { isPublic },
+      config: { needs, isRoutine },
+      ...(needs === 'nothing' && { bodyLimit: limits.apiLoginBytesMax }),
       handler: async (request, reply) => {
         if (type !== undefined) reply.type(type)
         const result = await handle({
@@ -52,7 +63,8 @@ export function register<D extends Definitions>(app: FastifyInstance, definition
           request,
           reply,
         })
-        return answers === undefined ? {} : result
+        if (answers === undefined) return {}
+        return shows && !request.apiCaller.has('read-only') ? shows(result as never, request.apiCaller) : result
       },
     })
   }

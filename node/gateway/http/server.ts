@@ -1,22 +1,25 @@
-/** The local API of a peer. See docs/architecture/protocols.md, "Local API and client". */
+/** The HTTP API of a peer. See docs/architecture/protocols.md, "Local API and client". */
 import { randomBytes } from 'node:crypto'
 import websocket from '@fastify/websocket'
 import fastify, { type FastifyInstance } from 'fastify'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
+import { brokerOf } from '../contract.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { Served } from '../served.ts'
 import { api } from './api/api.ts'
 import { pageRoutes } from './assets.ts'
 import { apiBrokerOf } from './broker.ts'
+import { actionOf, reportChange } from './changes.ts'
 import { failureOf } from './failures.ts'
-import { isEqualInConstantTime, isLoopback, parseListen, reachableHostOf, refusalOf, socketProtocol } from './guard.ts'
+import { isLoopback, parseListen, reachableHostOf, refusalOf, socketProtocol } from './guard.ts'
 import { History } from './history.ts'
+import { ApiLogins, isRemote } from './logins.ts'
 import { addressOf } from './monitor.ts'
 import { register, withoutSchemas } from './route.ts'
-import { handlersOf, socketHandlers } from './routes.ts'
-import { linkOf, Sessions } from './session.ts'
+import { handlersOf } from './routes.ts'
+import { addSockets, shortNameOf } from './sockets.ts'
 
 export interface GatewayOptions {
   peer: Peer
@@ -24,6 +27,11 @@ export interface GatewayOptions {
   listen?: string
   /** If true, `listen` may be any address. The token and the messages are not encrypted. */
   plain?: boolean
+  /**
+   * Adds a listener with TLS on any `HOST:PORT`, for other machines. `tls` has the paths of the PEM files, which may be
+   * renewed without a restart. The peer must run in this process.
+   */
+  remote?: { listen: string; tls: { cert: string; key: string } } | undefined
   /** The bearer token that clients must send. Default: 32 random bytes in hex. */
   token?: string
   /** Adds routes before the server listens. These routes also require the token. */
@@ -35,6 +43,8 @@ export interface GatewayOptions {
 export interface Gateway extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string
+  /** The URL of the listener with TLS, as `https://HOST:PORT`. */
+  readonly remote?: string | undefined
   readonly token: string
   /** Returns a new sign-in link for the web console. The link works once. */
   link(): string
@@ -63,6 +73,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const { peer, listen = '127.0.0.1:0', token = randomBytes(32).toString('hex'), decorate } = options
   const where = parseListen(listen, options.plain)
   const broker = apiBrokerOf(peer)
+  const local = options.remote !== undefined || 'broker' in peer ? brokerOf(peer, 'api') : undefined
   const app = fastify({
     ...(decorate === undefined && withoutSchemas),
     logger: false,
@@ -73,8 +84,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   })
   app.server.maxConnections = limits.clientConnectionsMax
 
-  const sessions = new Sessions()
-  const isToken = (given: string) => isEqualInConstantTime(given, token) || sessions.hasToken(given)
+  const logins = new ApiLogins(token, local)
 
   // Register the WebSocket plugin before the `onRequest` hook below, which checks the token. In the opposite order, the
   // socket of a rejected upgrade request would stay open.
@@ -92,14 +102,18 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     // Each WebSocket handler deals with its own errors.
     errorHandler: () => {},
   })
-  app.addHook('onRequest', async (request, reply) => {
-    const check = request.routeOptions.config?.isPublic ? undefined : isToken
-    const refusal = refusalOf(request.headers, check, isLoopback(where.host))
-    const full = request.headers.upgrade !== undefined && app.websocketServer.clients.size >= limits.apiSocketsMax
-    const { status, message } = refusal ?? { status: 503, message: `${limits.apiSocketsMax} connections are open` }
-    if (refusal || full) {
-      await reply.code(status).send(failureOf(new GrapevineError('ApiFailed', message, { status })))
+  app.decorateRequest('apiCaller')
+  app.addHook('onRequest', async (request) => {
+    const { raw, headers, is404 } = request
+    const { needs = is404 ? 'login' : 'token' } = request.routeOptions.config
+    const refusal = refusalOf(headers, isLoopback(where.host) && !isRemote(raw))
+    if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
+    if (needs !== 'nothing') {
+      request.apiCaller = await logins.callerOf(raw)
+      request.apiCaller.check(typeof needs === 'string' ? needs : 'login')
     }
+    if (headers.upgrade !== undefined && app.websocketServer.clients.size >= limits.apiSocketsMax)
+      throw new GrapevineError('ApiFailed', `${limits.apiSocketsMax} connections are open`, { status: 503 })
   })
   app.addHook('onSend', async (_request, reply) => {
     reply.headers(policy)
@@ -114,25 +128,29 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   })
 
   const served = new Served(broker, 'api')
-  // List each client that sends a POST request in the peer's status. A client that only reads data with GET requests is
-  // not listed.
-  app.addHook('preHandler', async ({ method, routeOptions: { url, config }, raw }) => {
-    if (method === 'POST' && !config?.isPublic) served.connectionOf(raw).did(actionOf(url))
+  app.addHook('preHandler', async ({ method, routeOptions: { url, config }, raw, apiCaller, body, query }) => {
+    if (typeof config.needs === 'function' && !apiCaller.has('administrator')) {
+      const bytes = Number(raw.headers['content-length'] ?? JSON.stringify(body ?? '').length)
+      apiCaller.check(config.needs, method === 'POST' ? body : query, bytes)
+    }
+    // A client that only reads with GET requests is not listed in the peer's status.
+    if (method === 'POST' && config.needs !== 'nothing')
+      served.connectionOf(raw, apiCaller.account?.name).did(shortNameOf(url))
+  })
+  app.addHook('onSend', async ({ method, routeOptions: { url, config }, raw, apiCaller, body }, reply) => {
+    if (local === undefined || method !== 'POST' || config.isRoutine || reply.statusCode >= 400) return
+    const user = apiCaller.account?.name ?? (isRemote(raw) ? '(token)' : undefined)
+    if (user !== undefined) reportChange(local, raw, { protocol: 'api', user, action: actionOf(`POST ${url}`, body) })
   })
   const history = new History(broker)
   app.addHook('onClose', async () => {
     served.close()
     history.close()
+    logins.close()
   })
-  register(app, api, handlersOf(broker, sessions, history, served))
+  register(app, api, handlersOf(broker, logins, history, served))
   pageRoutes(app)
-  for (const [path, serve] of Object.entries(socketHandlers))
-    app.get(path, { websocket: true }, (socket, { raw, query }) => {
-      const connection = served.connectionOf(raw)
-      connection.did(actionOf(path))
-      socket.on('message', () => connection.did(actionOf(path)))
-      serve(socket, broker, query as object, connection)
-    })
+  addSockets(app, { broker, local, logins, served })
   options.routes?.(app)
   await decorate?.(app)
 
@@ -148,20 +166,27 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     )
   }
   const address = addressOf(app, reachableHostOf(where.host))
+  const { remote } = options
+  const secure = await (async () =>
+    remote && local && (await import('./remote.ts')).listenForRemote(app.server, remote, local))().catch(
+    async (error) => {
+      await app.close()
+      throw error
+    },
+  )
   served.open(`http://${address}`)
-  const close = () => app.close()
+  const close = () => {
+    secure?.close()
+    return app.close()
+  }
   return {
     address,
+    remote: secure?.endpoint,
     token,
-    link: () => `http://${address}${linkOf(sessions)}`,
+    link: () => `http://${address}${logins.localLink()}`,
     close,
     [Symbol.asyncDispose]: close,
   }
-}
-
-/** Turns `/v1/queue/receive` into `queue/receive`. */
-function actionOf(path = ''): string {
-  return path.slice('/v1/'.length)
 }
 
 function statusOf(error: unknown): number {

@@ -1,42 +1,73 @@
 /**
- * Signs browsers in to the web console. A sign-in link contains a one-time code, which the browser exchanges for a
- * token. The code is in the link's fragment (after the `#`), so it appears in no request URL and in no access log.
+ * The sessions of browsers. A browser gets a session's token for a password, or for the one-time code of a sign-in
+ * link. The code is in the link's fragment, so it appears in no request URL. The token is no cookie, so a browser never
+ * adds it to a request that another site has caused.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
+import type { Account } from '../../broker/accounts.ts'
+import type { Clock } from '../contract.ts'
+import type { Caller } from './caller.ts'
+
+export interface Session {
+  readonly caller: Caller
+  readonly expiresAt: number
+  /** The user's password at the login. A new password ends the session. */
+  readonly password: Account['password']
+}
 
 export class Sessions {
-  /**
-   * `#codes` holds the unused sign-in codes, and `#tokens` holds the issued tokens, oldest first. Both sets store only
-   * hashes, so that the timing of a lookup reveals nothing about a secret.
-   */
-  readonly #codes = new Set<string>()
-  readonly #tokens = new Set<string>()
+  readonly #clock: Pick<Clock, 'now'>
+  /** The keys are hashes, so that the timing of a lookup reveals nothing about a secret. Oldest first. */
+  readonly #codes = new Map<string, Session>()
+  readonly #tokens = new Map<string, Session>()
 
-  createCode(): string {
-    return createSecret(this.#codes)
+  constructor(clock: Pick<Clock, 'now'>) {
+    this.#clock = clock
+  }
+
+  /** Returns the path of a sign-in link. */
+  link(caller: Caller, expiresAt = Number.POSITIVE_INFINITY): string {
+    return `/#${this.#add(this.#codes, caller, expiresAt)}`
+  }
+
+  /** Returns the token of a new session. */
+  begin(caller: Caller, latest = Number.POSITIVE_INFINITY): string {
+    return this.#add(this.#tokens, caller, Math.min(latest, this.#clock.now() + limits.apiSessionMs))
   }
 
   redeem(code: string): string | undefined {
-    return this.#codes.delete(hashOf(code)) ? createSecret(this.#tokens) : undefined
+    const link = this.#codes.get(hashOf(code))
+    this.#codes.delete(hashOf(code))
+    return link && this.#isValid(link) ? this.begin(link.caller, link.expiresAt) : undefined
   }
 
-  hasToken(token: string): boolean {
-    return this.#tokens.has(hashOf(token))
+  find(token: string): Session | undefined {
+    const session = this.#tokens.get(hashOf(token))
+    return session && this.#isValid(session) ? session : undefined
   }
-}
 
-function createSecret(hashes: Set<string>): string {
-  const secret = randomBytes(24).toString('base64url')
-  hashes.add(hashOf(secret))
-  if (hashes.size > limits.apiSessionsMax) hashes.delete(hashes.keys().next().value as string)
-  return secret
+  end(token: string): void {
+    this.#tokens.delete(hashOf(token))
+  }
+
+  #isValid({ caller, expiresAt, password }: Session): boolean {
+    return this.#clock.now() < expiresAt && caller.has('login') && caller.account?.password === password
+  }
+
+  /** The limit applies to each user, so that one user cannot push out the sessions of another. */
+  #add(all: Map<string, Session>, caller: Caller, expiresAt: number): string {
+    const own: string[] = []
+    for (const [hash, session] of all)
+      if (!this.#isValid(session)) all.delete(hash)
+      else if (session.caller.account === caller.account) own.push(hash)
+    if (own.length >= limits.apiSessionsMax) all.delete(own[0] as string)
+    const secret = randomBytes(24).toString('base64url')
+    all.set(hashOf(secret), { caller, expiresAt, password: caller.account?.password })
+    return secret
+  }
 }
 
 function hashOf(secret: string): string {
   return createHash('sha256').update(secret).digest('base64')
-}
-
-export function linkOf(sessions: Sessions): string {
-  return `/#${sessions.createCode()}`
 }

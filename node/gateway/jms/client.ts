@@ -96,7 +96,7 @@ class Client implements JmsClient {
     this.#destinations = destinations
     this.#named = named
     this.#holdings = holdings
-    this.#sender = new Sender({ scope, destinations, origin, hold: (bytes) => connection.hold(bytes) })
+    this.#sender = new Sender({ scope, destinations, origin, connection })
     this.#subscriptions = new Subscriptions({ scope, connection, destinations, named, holdings, origin, newId })
     connection.served.holds(() => holdings.unsettled.size)
   }

@@ -59,6 +59,7 @@ function reasonFor(error: unknown): JmsReason {
   if (isError(error, 'InvalidSelector')) return 'invalid-selector'
   if (isError(error, 'CommitUnknown')) return 'unknown-outcome'
   if (isError(error, 'InvalidOption') || isError(error, 'SchemaViolation')) return 'invalid-message'
+  if (isError(error, 'StorageFull')) return 'limit'
   const isLimit = isError(error, 'RegistryFull') || isError(error, 'QueueFull') || isError(error, 'QueueTooLong')
   return isLimit ? 'limit' : 'failed'
 }

@@ -115,6 +115,7 @@ export class QueueSource implements Source {
     const { subscription, queue, selector, isExclusive, priority, destinationOf } = this.#parts
     let consumer: Consumer | undefined
     const sink: Sink = {
+      holding: () => subscription.holding(),
       hasRoom: () => subscription.hasRoom() && consumer !== undefined && consumer === this.#consumer,
       mayRead: (headers) => !this.#parts.isShared || destinationOf(headers) !== undefined,
       onDelivery: (record) => {

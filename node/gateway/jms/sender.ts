@@ -4,6 +4,7 @@ import { limits } from '../../base/limits.ts'
 import type { Envelope } from '../../broker/envelope.ts'
 import type { Producer } from '../../broker/producer.ts'
 import type { Scope } from '../../broker/scope.ts'
+import type { ClientConnection } from '../kit/connection.ts'
 import { Steps } from '../kit/steps.ts'
 import { type Destination, isTopic, partsOf } from './destination.ts'
 import { type Destinations, missing } from './destinations.ts'
@@ -25,7 +26,7 @@ export interface SenderParts {
   destinations: Destinations
   /** Identifies the client to subscriptions with `noLocal`. */
   origin(): string
-  hold(bytes: number): void
+  connection: Pick<ClientConnection, 'hold' | 'admit'>
 }
 
 /** A call of `send` that has not been answered yet. */
@@ -48,9 +49,9 @@ export class Sender {
 
   constructor(parts: SenderParts) {
     this.#parts = parts
-    this.#steps = new Steps(parts, parts.scope.clock.tasks.reporting('send a message'))
+    this.#steps = new Steps(parts.connection, parts.scope.clock.tasks.reporting('send a message'))
     this.#producer = parts.scope.producer({
-      hold: parts.hold,
+      hold: (bytes) => parts.connection.hold(bytes),
       outcomes: {
         isConfirmed: true,
         onRouted: (queues) => this.#onRouted(queues),
@@ -98,18 +99,23 @@ export class Sender {
     return new Promise((resolve, reject) => {
       const sends = this.sendsOf(to, message, options)
       const call = { left: 1, resolve, reject }
-      this.#steps.run(bytesOf(sends), () => this.#send(sends, call))
+      this.#steps.run(bytesOf(sends), () => this.#send(sends, call, options?.isAwaited))
     })
   }
 
-  #send(sends: readonly Send[], call: Call): Promise<void> | undefined {
+  /** Returns a promise while publishers are blocked. */
+  admit(mayRefuse?: boolean): Promise<void> | undefined {
+    return this.#parts.connection.admit(mayRefuse)
+  }
+
+  #send(sends: readonly Send[], call: Call, isAwaited: boolean | undefined): Promise<void> | undefined {
     const end = (error?: unknown) => {
       if (error !== undefined) call.reject(jmsErrorOf(error))
       this.#countDown(call)
     }
     this.#routing = call
     try {
-      const preparing = this.prepare(sends)
+      const preparing = this.admit(isAwaited)?.then(() => this.prepare(sends)) ?? this.prepare(sends)
       const routing = preparing === undefined ? this.#route(sends, 0) : preparing.then(() => this.#route(sends, 0))
       if (routing !== undefined) return routing.then(() => end(), end)
       end()

@@ -20,7 +20,7 @@ export interface Source {
 }
 
 export interface SubscriptionParts {
-  connection: Pick<ClientConnection, 'outbox' | 'budget' | 'clock'>
+  connection: Pick<ClientConnection, 'outbox' | 'budget' | 'clock' | 'describe'>
   holdings: Holdings
   sink: JmsSink
   credit: number
@@ -52,6 +52,10 @@ export class Subscription implements JmsSubscription {
 
   get isClosed(): boolean {
     return this.#state === 'closed'
+  }
+
+  holding() {
+    return { connection: this.#parts.connection, prefetch: this.credit, unacknowledged: this.unsettled }
   }
 
   add(source: Source): void {

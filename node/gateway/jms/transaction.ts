@@ -88,6 +88,7 @@ export class Transaction implements JmsTransaction {
     try {
       await this.#preparing
       const sends = [...this.#messages].flat()
+      if (sends.length > 0) await sender.admit(true)
       // Create the queues again that have been deleted since the send. Messages for a temporary queue go with it.
       const lasting = sends.filter(({ destination }) => !isTemporary(destination))
       await sender.prepare([...new Map(lasting.map((send) => [textOf(send.destination), send])).values()])

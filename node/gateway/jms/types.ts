@@ -50,6 +50,8 @@ export interface JmsMessage {
 export interface SendOptions {
   /** Set this if the client repeats unanswered sends. A queue then drops a second message with the same `id`. */
   readonly isDeduplicated?: boolean | undefined
+  /** Set this if the client awaits the result. During a long shortage, it then gets an error instead of waiting. */
+  readonly isAwaited?: boolean | undefined
 }
 
 /** A message that the client holds until one of the four methods settles it. Later calls do nothing. */

@@ -60,9 +60,6 @@ export class Connection implements Conversation {
     this.#beginNext()
   }
 
-  /** Kafka's protocol cannot tell a client that it is blocked, or why its connection is closed. */
-  onBlocked(): void {}
-
   onForced(): void {
     this.#closing.abort()
   }

@@ -126,10 +126,12 @@ function describe(log: BrokerLog, nodes: readonly [Node, ...Node[]], from: numbe
       return { partitionIndex: from + at, errorCode: codes.LEADER_NOT_AVAILABLE, leaderId: -1, ...replicas }
     }
     const isrNodes = [...new Set([leaderId, ...running])].slice(0, Math.max(1, running.length))
+    const replicas = [...isrNodes, ...offlineReplicas]
+    const wanted = (partition?.moves.wanted ?? []).map(nodeIdOf).filter((id) => replicas.includes(id))
     return {
       partitionIndex: from + at,
       leaderId,
-      replicaNodes: [...isrNodes, ...offlineReplicas],
+      replicaNodes: [...new Set([...wanted, ...replicas])],
       isrNodes,
       offlineReplicas,
     }

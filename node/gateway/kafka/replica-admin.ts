@@ -1,4 +1,5 @@
-/** The requests about replicas and leaders. Peers choose both themselves, so these requests only report. */
+/** The requests about replicas and leaders. */
+import type { BrokerPartition } from '../../broker/logs.ts'
 import { nodeIdOf } from './cluster.ts'
 import { attempt, codes, fail, isFailure, ofAdministration } from './errors.ts'
 import { each, type Handlers, isTopicName, partitionOf, requireCluster, type Session, topicOf } from './session.ts'
@@ -6,6 +7,7 @@ import { each, type Handlers, isTopicName, partitionOf, requireCluster, type Ses
 /** A peer has one data directory. Its path is none of a client's business. */
 const logDir = '/grapevine'
 const quorumTopic = '__cluster_metadata'
+const preferred = 0
 
 export const replicaAdminHandlers: Handlers<
   'describeLogDirs' | 'alterReplicaLogDirs' | 'electLeaders' | 'describeQuorum'
@@ -43,20 +45,16 @@ export const replicaAdminHandlers: Handlers<
     ),
   }),
 
-  /** `Metadata` always lists the leader as the first replica, which is the preferred one. */
-  electLeaders: ({ topicPartitions: asked }, { session }) =>
+  electLeaders: ({ topicPartitions: asked, electionType, timeoutMs }, { session }) =>
     attempt(async () => {
       requireCluster(session, 'alter')
       const all = await each(asked ?? allPartitions(session), async ({ topic, partitions }) => {
         const results = await each(partitions, async (partitionId) => {
-          const elect = () =>
-            partitionOf(topicOf(session, { name: topic }, 'see'), partitionId).isOffline
-              ? fail('ELIGIBLE_LEADERS_NOT_AVAILABLE', 'The partition has no majority: see `grapevine log recover`.')
-              : fail('ELECTION_NOT_NEEDED', 'The partition has its preferred leader.')
-          return { partitionId, ...(await attempt<object>(elect)) }
+          const partition = () => partitionOf(topicOf(session, { name: topic }, 'see'), partitionId)
+          return { partitionId, ...(await attempt(() => elect(partition(), electionType === preferred, timeoutMs))) }
         })
         const isListed = (result: object) =>
-          asked !== null || (isFailure(result) && result.errorCode !== codes.ELECTION_NOT_NEEDED)
+          asked !== null || !isFailure(result) || result.errorCode !== codes.ELECTION_NOT_NEEDED
         return { topic, partitionResult: results.filter(isListed) }
       })
       return { replicaElectionResults: all }
@@ -81,6 +79,16 @@ export const replicaAdminHandlers: Handlers<
       }
       return { errorMessage: null, topics: [{ topicName: quorumTopic, partitions: [partition] }] }
     }, ofAdministration),
+}
+
+/** Until a partition is reassigned, `Metadata` lists its leader as the first replica, which is the preferred one. */
+async function elect(partition: BrokerPartition, isPreferred: boolean, timeoutMs: number): Promise<object> {
+  if (partition.isOffline)
+    fail('ELIGIBLE_LEADERS_NOT_AVAILABLE', 'The partition has no majority: see `grapevine log recover`.')
+  const outcome = isPreferred ? await partition.moves.elect(timeoutMs) : 'not-needed'
+  if (outcome === 'not-needed') fail('ELECTION_NOT_NEEDED', 'The partition needs no other leader.')
+  if (outcome === 'unavailable') fail('PREFERRED_LEADER_NOT_AVAILABLE', 'The preferred leader cannot take over now.')
+  return { errorMessage: null }
 }
 
 function allPartitions({ scope }: Session) {

@@ -3,9 +3,12 @@
  * is short, and closing. Each protocol supplies a `Conversation`, which reads and writes its frames.
  */
 
+import { waitAtMost } from '../../base/async.ts'
+import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo, Multiplexed, OpenConnection } from '../../broker/connections.ts'
 import { BrokerError } from '../../broker/errors.ts'
+import type { Shortage } from '../../broker/pressure.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
 import { Budget, type PeerBudget } from './budget.ts'
@@ -21,11 +24,8 @@ export interface Conversation extends Multiplexed {
   onData(chunk: Buffer): void
   /** Called when the connection can take more deliveries. */
   onRoom(): void
-  /**
-   * Called with true when the client publishes while the disk is full. The peer then stops reading from the client.
-   * Called with false when the peer resumes reading.
-   */
-  onBlocked(isBlocked: boolean): void
+  /** Called when the client's messages begin to wait for disk space or memory, and with undefined afterwards. */
+  onBlocked?(shortage: Shortage | undefined): void
   /** Called when the client's messages begin or cease to wait for a second disk. The peer goes on reading. */
   onAlone?(isAlone: boolean): void
   /** Called when this peer forces the connection to close. The conversation should send `reason` to the client. */
@@ -51,11 +51,10 @@ export interface ConnectionParts {
   clock: Clock
   memory: PeerBudget
   served: ServedConnection
-  disk: { readonly isFull: boolean }
   leaving: Pending
   /** The listener's connections that may wait for their login without a deadline. */
   unnamed: Set<ClientConnection>
-  broker: Pick<Broker, 'report' | 'connections' | 'usage' | 'secondDisk' | 'checkConnectionQuota'>
+  broker: Pick<Broker, 'report' | 'pressure' | 'connections' | 'usage' | 'secondDisk' | 'checkConnectionQuota'>
   onClosed(): void
 }
 
@@ -82,7 +81,8 @@ export class ClientConnection implements OpenConnection {
   #lastActivityAt: number
   #receivedBytes = 0
   #isPaused = false
-  #isBlocked = false
+  /** Set from the client's first message during a shortage. Resolves when the shortage or the connection ends. */
+  #blocking: PromiseWithResolvers<void> | undefined
   #isAlone = false
   #heldBytes = 0
   #isEnding = false
@@ -111,8 +111,9 @@ export class ClientConnection implements OpenConnection {
       onData: (chunk) => {
         this.#lastActivityAt = clock.now()
         this.#receivedBytes += chunk.length
-        if (this.#soleNamespace !== '') this.#throttle.collect(this.#soleNamespace, chunk.length)
+        const namespace = this.#soleNamespace
         this.conversation.onData(chunk)
+        if (namespace !== '' && !this.#isEnding) this.#throttle.collect(namespace, chunk.length)
       },
       onSent: () => {
         if (this.#isPaused) this.#lastActivityAt = clock.now()
@@ -125,7 +126,7 @@ export class ClientConnection implements OpenConnection {
 
   describe(): Omit<ConnectionInfo, 'peer'> {
     const { certifiedName: _, ...ends } = this.ends
-    const state = this.#isBlocked ? 'blocked' : this.#isPaused ? 'flow' : 'running'
+    const state = this.#blocking ? 'blocked' : this.#isPaused ? 'flow' : 'running'
     const user = this.#login?.user.name.slice(0, limits.userNameCharsMax) ?? ''
     const status = this.conversation.describe()
     const namespace = status.namespace || (this.namespaces.values().next().value ?? '')
@@ -207,7 +208,7 @@ export class ClientConnection implements OpenConnection {
   renew(now: number): void {
     if (this.#login?.expiresAt !== undefined) this.checkLogin()
     const isAlone = (this.#isAlone || this.#heldBytes >= 1) && this.#parts.broker.secondDisk.isMissing
-    if (isAlone !== this.#isAlone && !this.#isBlocked) this.conversation.onAlone?.(isAlone)
+    if (isAlone !== this.#isAlone && !this.#blocking) this.conversation.onAlone?.(isAlone)
     this.#isAlone = isAlone
     this.conversation.renew(now)
   }
@@ -217,13 +218,43 @@ export class ClientConnection implements OpenConnection {
    * total, pass a negative number.
    */
   hold(bytes: number): void {
-    if (bytes > 0 && this.#parts.disk.isFull) this.#setBlocked(true)
+    if (bytes > 0 && this.#parts.broker.pressure.shortage === 'memory') this.#block()
+    if (bytes > 0) this.#throttle.isPublishing = true
     this.#heldBytes += bytes
     this.budget.hold(bytes)
   }
 
-  unblock(): void {
-    this.#setBlocked(false)
+  /**
+   * Call this before each message. Returns a promise while publishers are blocked. The peer goes on reading, so that
+   * acknowledgements arrive. With `mayRefuse`, the promise rejects with `StorageFull` if the shortage lasts.
+   */
+  admit(mayRefuse = false): Promise<void> | undefined {
+    const { pressure } = this.#parts.broker
+    if (pressure.shortage === undefined || this.#isEnding) return undefined
+    const lifted = this.#block().promise
+    if (!mayRefuse) return lifted
+    const refuse = () => {
+      if (pressure.shortage === undefined) return
+      const sentence = `The peer is low on ${pressure.shortage}. Let consumers catch up, and then send again.`
+      throw new GrapevineError('StorageFull', sentence, { path: pressure.shortage })
+    }
+    const leftMs = pressure.since + limits.clientBlockedMs - this.clock.now()
+    return (leftMs > 0 ? waitAtMost(this.clock, leftMs, lifted) : Promise.resolve()).then(refuse)
+  }
+
+  /** Undefined unless the client is blocked. Also resolves if the connection is lost. */
+  get unblocked(): Promise<void> | undefined {
+    return this.#blocking?.promise
+  }
+
+  onPressure(): void {
+    if (this.#blocking === undefined) return
+    if (this.#parts.broker.pressure.shortage === undefined) {
+      this.#blocking.resolve()
+      this.#blocking = undefined
+      if (!this.#isEnding) this.conversation.onBlocked?.(undefined)
+    }
+    this.#updatePaused()
   }
 
   /**
@@ -254,15 +285,18 @@ export class ClientConnection implements OpenConnection {
     this.#parts.stream.destroy()
   }
 
-  #setBlocked(isBlocked: boolean): void {
-    if (isBlocked === this.#isBlocked) return
-    this.#isBlocked = isBlocked
-    this.conversation.onBlocked(isBlocked)
-    this.#updatePaused()
+  #block(): PromiseWithResolvers<void> {
+    if (this.#blocking === undefined) {
+      this.#blocking = Promise.withResolvers()
+      this.conversation.onBlocked?.(this.#parts.broker.pressure.shortage)
+      this.#updatePaused()
+    }
+    return this.#blocking
   }
 
   #updatePaused(): void {
-    const isPaused = this.#isBlocked || this.#throttle.mustPause || this.budget.mustPause(this.#isPaused)
+    const lacksMemory = this.#blocking !== undefined && this.#parts.broker.pressure.shortage === 'memory'
+    const isPaused = lacksMemory || this.#throttle.mustPause || this.budget.mustPause(this.#isPaused)
     if (isPaused === this.#isPaused) return
     this.#isPaused = isPaused
     this.#lastActivityAt = this.clock.now()
@@ -300,6 +334,7 @@ export class ClientConnection implements OpenConnection {
     this.#timer.cancel()
     this.#parts.broker.connections.open.delete(this)
     this.#parts.unnamed.delete(this)
+    this.#blocking?.resolve()
     this.#throttle.release()
     this.outbox.discard()
     this.budget.close()

@@ -12,7 +12,6 @@ import type { Broker, Timer } from '../contract.ts'
 import { Served } from '../served.ts'
 import { PeerBudget } from './budget.ts'
 import { ClientConnection, type Conversation, closingReason } from './connection.ts'
-import { DiskAlarm } from './disk-alarm.ts'
 import { Pending } from './pending.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
 
@@ -48,7 +47,6 @@ export class Listener {
   readonly #memory: PeerBudget
   readonly #connections = new Set<ClientConnection>()
   readonly #served: Served
-  readonly #disk: DiskAlarm
   readonly #renewal: Timer
   readonly #unnamed = new Set<ClientConnection>()
   readonly #leaving: Pending
@@ -63,7 +61,7 @@ export class Listener {
     this.#memory = PeerBudget.of(broker)
     this.#leaving = new Pending(clock.tasks.reporting('clean up after a client', brokerErrors))
     this.#served = options.served ?? new Served(broker, protocol)
-    this.#disk = new DiskAlarm({ events: broker.watch(), clock, onOver: () => this.#each((each) => each.unblock()) })
+    broker.pressure.listeners.add(this.#onPressure)
     this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.renew(clock.now())))
     access.logins.onChange(() => this.#each((each) => each.checkLogin()))
     broker.dismissals.add(this.#dismiss)
@@ -101,7 +99,6 @@ export class Listener {
       clock,
       memory: this.#memory,
       served,
-      disk: this.#disk,
       leaving: this.#leaving,
       unnamed: this.#unnamed,
       broker,
@@ -122,7 +119,7 @@ export class Listener {
     const { access, broker } = this.#options
     const { clock } = broker
     this.#renewal.cancel()
-    this.#disk.close()
+    broker.pressure.listeners.delete(this.#onPressure)
     this.#served.close()
     access.close()
     const closed = new Promise((resolve) => this.#port?.server.close(resolve) ?? resolve(undefined))
@@ -137,6 +134,8 @@ export class Listener {
     const leaving = this.#leaving.done()
     if (leaving !== undefined) await waitAtMost(clock, this.#options.leaveMs ?? limits.clientCloseMs, leaving)
   }
+
+  readonly #onPressure = (): void => this.#each((each) => each.onPressure())
 
   readonly #dismiss = (): void => {
     if (this.#options.broker.dismissals.delete(this.#dismiss)) this.#each((each) => each.force(closingReason))

@@ -1,4 +1,4 @@
-/** Holds one connection to the rates of its namespaces and tenants, by telling it when to stop reading. */
+/** Holds one connection to its fair share and to the rates of its namespaces, by telling it when to stop reading. */
 
 import { limits } from '../../base/limits.ts'
 import type { Usage } from '../../broker/usage.ts'
@@ -11,6 +11,8 @@ export class Throttle {
   #timer: Timer | undefined
   #endsAt = 0
   #uncharged = 0
+  /** Whether the client has published since the last charge. Acknowledgements alone never count as a flood. */
+  isPublishing = false
 
   constructor(usage: Pick<Usage, 'charge' | 'wait'>, clock: Clock, onChange: () => void) {
     this.#usage = usage
@@ -26,12 +28,13 @@ export class Throttle {
   collect(namespace: string, bytes: number): void {
     this.#uncharged += bytes
     if (this.#uncharged < limits.quotaStepBytes) return
-    this.charge(namespace, this.#uncharged)
+    this.charge(namespace, this.#uncharged, this.isPublishing)
+    this.isPublishing = false
     this.#uncharged = 0
   }
 
-  charge(namespace: string, bytes: number): void {
-    const waitMs = this.#usage.charge(namespace, bytes)
+  charge(namespace: string, bytes: number, isPublishing = true): void {
+    const waitMs = this.#usage.charge(namespace, bytes, isPublishing)
     if (waitMs < 1) return
     const endsAt = this.#clock.now() + waitMs
     if (this.#timer !== undefined && endsAt <= this.#endsAt) return

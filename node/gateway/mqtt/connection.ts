@@ -17,6 +17,7 @@ import {
   connackOf,
   expiresMsOf,
   logIn,
+  type SessionLimits,
   sessionOptionsOf,
 } from './handshake.ts'
 import { PacketReader } from './reader.ts'
@@ -25,6 +26,7 @@ import { PacketWriter } from './writer.ts'
 export interface ServerParts {
   broker: Broker
   logins: Logins
+  sessions: SessionLimits
 }
 
 /** A packet that waits for its turn, or the error that follows the last valid packet. */
@@ -104,8 +106,6 @@ export class Connection implements Conversation {
     this.#mqtt?.deliveries.resume()
   }
 
-  onBlocked(): void {}
-
   onForced(reason: string): void {
     this.#fail(new MqttError(reason === closingReason ? 'shuttingDown' : 'administrative', reason))
   }
@@ -168,7 +168,7 @@ export class Connection implements Conversation {
     const { requestProblemInformation = true, maximumPacketSize = Number.POSITIVE_INFINITY } = packet.properties ?? {}
     this.#writer.problemBytesMax = requestProblemInformation ? maximumPacketSize : 0
     const clientId = clientIdOf(packet, broker)
-    const options = sessionOptionsOf(packet, clientId)
+    const options = sessionOptionsOf(packet, clientId, this.#parts.sessions)
     const { login, namespace } = await logIn(packet, client, logins)
     this.#namespace = namespace
     this.#clientId = clientId
@@ -193,7 +193,7 @@ export class Connection implements Conversation {
     if (this.#isFailed) return
     client.served.holds(() => this.#mqtt?.deliveries.count ?? 0)
     client.served.did('connect')
-    this.#writer.packet(connackOf(packet, clientId, claimed.session.resumed !== undefined))
+    this.#writer.packet(connackOf(packet, clientId, claimed.session))
     if (!this.#isEnding) await mqtt.start()
   }
 
@@ -218,7 +218,7 @@ export class Connection implements Conversation {
     const seconds = properties?.sessionExpiryInterval
     if (seconds !== undefined && (Array.isArray(seconds) || (seconds > 0 && session.expiresMs === 0)))
       throw new MqttError('protocolError', 'a session that ends with its connection cannot get an expiry interval')
-    if (seconds !== undefined) session.expiresMs = expiresMsOf(seconds)
+    if (seconds !== undefined) session.expiresMs = expiresMsOf(seconds, this.#parts.sessions)
     if (reasonCode === reasons.success) session.will = undefined
     this.#isFailed = true
     this.#isReading = false

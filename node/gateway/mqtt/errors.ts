@@ -45,6 +45,7 @@ export function reasonOf(error: unknown): number {
     if (error.refusal === 'invalid-name') return reasons.invalidTopic
     if (error.refusal === 'quota') return reasons.quota
   }
+  if (isError(error, 'StorageFull')) return reasons.quota
   return isError(error, 'QueueFull') || isError(error, 'RegistryFull') ? reasons.quota : reasons.unspecified
 }
 

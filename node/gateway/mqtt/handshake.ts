@@ -4,7 +4,7 @@ import { limits } from '../../base/limits.ts'
 import { packContent } from '../../base/message/overflow.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Will } from '../../broker/subjects.ts'
+import type { Session, Will } from '../../broker/subjects.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Login, Logins } from '../kit/login.ts'
 import type { ClientLimits } from './deliveries.ts'
@@ -14,8 +14,15 @@ import { headersOf } from './properties.ts'
 
 const neverExpires = 0xffff_ffff
 
-export function expiresMsOf(seconds: number): number {
-  return seconds === neverExpires ? Number.POSITIVE_INFINITY : seconds * 1_000
+export interface SessionLimits {
+  /** The longest time for which a session outlives its connection, from 1,000 ms. Default: no limit. */
+  sessionExpiryMs?: number | undefined
+  /** An offline session ends when more messages than this wait for it. Default: no limit. */
+  maxBacklog?: number | undefined
+}
+
+export function expiresMsOf(seconds: number, { sessionExpiryMs = Number.POSITIVE_INFINITY }: SessionLimits): number {
+  return Math.min(sessionExpiryMs, seconds === neverExpires ? Number.POSITIVE_INFINITY : seconds * 1_000)
 }
 
 /** Throws `MqttError`. */
@@ -51,14 +58,21 @@ export async function logIn(
 export function sessionOptionsOf(
   packet: IConnectPacket,
   clientId: string,
+  most: SessionLimits,
 ): {
   resumes: boolean
   expiresMs: number
+  backlogMax: number | undefined
   will: Will | undefined
 } {
   const { protocolVersion, clean, properties, will } = packet
   const seconds = protocolVersion === 5 ? (properties?.sessionExpiryInterval ?? 0) : clean ? 0 : neverExpires
-  return { resumes: !clean, expiresMs: expiresMsOf(seconds), will: will && willOf(will, clientId) }
+  return {
+    resumes: !clean,
+    expiresMs: expiresMsOf(seconds, most),
+    backlogMax: most.maxBacklog,
+    will: will && willOf(will, clientId),
+  }
 }
 
 /** The origin keeps the will from the client's own subscriptions with No Local. */
@@ -88,19 +102,21 @@ export function clientIdOf({ clientId }: IConnectPacket, broker: Broker): string
 }
 
 export function connackOf(
-  { clientId: given, protocolVersion }: IConnectPacket,
+  { clientId: given, protocolVersion, properties: asked }: IConnectPacket,
   clientId: string,
-  isResumed: boolean,
+  { resumed, expiresMs }: Pick<Session, 'resumed' | 'expiresMs'>,
 ): IConnackPacket {
+  const seconds = Math.floor(expiresMs / 1_000)
   const properties = {
     receiveMaximum: limits.mqttReceiveMax,
     maximumPacketSize: limits.mqttPacketBytesMax,
     topicAliasMaximum: limits.mqttAliasMax,
+    ...(seconds < (asked?.sessionExpiryInterval ?? 0) && { sessionExpiryInterval: seconds }),
     ...(given === '' && { assignedClientIdentifier: clientId }),
   }
   return {
     cmd: 'connack',
-    sessionPresent: isResumed && protocolVersion !== 3,
+    sessionPresent: resumed !== undefined && protocolVersion !== 3,
     returnCode: 0,
     reasonCode: 0,
     properties,

@@ -184,8 +184,10 @@ export class Publisher implements SendOutcomes {
             subject: { name, qos, retain, origin, retry: once.retry },
           }
     this.#lastEnvelope = isPlain ? envelope : undefined
+    const send = () => this.#producer.send(envelope, value)
     try {
-      return this.#producer.send(envelope, value)?.catch((error) => this.#refuse(error))
+      const admitted = this.#link.client.admit(qos > 0 && this.#link.writer.version === 5)
+      return (admitted?.then(send) ?? send())?.catch((error) => this.#refuse(error))
     } catch (error) {
       return this.#refuse(error)
     }

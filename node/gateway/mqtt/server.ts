@@ -5,6 +5,7 @@
  * from a client, and `deliveries.ts` the messages to it. See docs/mqtt.md.
  */
 
+import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
@@ -14,8 +15,9 @@ import { brokerOf } from '../contract.ts'
 import { Listener } from '../kit/listener.ts'
 import { OptionalWebSocket } from '../kit/websocket.ts'
 import { Connection } from './connection.ts'
+import type { SessionLimits } from './handshake.ts'
 
-export interface MqttOptions extends Partial<AccessOptions> {
+export interface MqttOptions extends Partial<AccessOptions>, SessionLimits {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
@@ -40,11 +42,15 @@ export async function serveMqtt(options: MqttOptions): Promise<MqttServer> {
 
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
 export async function openMqtt(options: MqttOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
-  const { peer, listen = '127.0.0.1:1883' } = options
+  const { peer, listen = '127.0.0.1:1883', sessionExpiryMs, maxBacklog } = options
+  const sessions = {
+    sessionExpiryMs: atLeast(1_000, 'sessionExpiryMs', sessionExpiryMs),
+    maxBacklog: atLeast(1, 'maxBacklog', maxBacklog),
+  }
   const broker = brokerOf(peer, 'mqtt')
   const access = await Access.openWithTls('MQTT', { ...options, listen, tokenKey: undefined }, broker)
   broker.enter(anybody, defaultNamespace).subjects.prepare()
-  const parts = { broker, logins: access.logins }
+  const parts = { broker, logins: access.logins, sessions }
   const subprotocols = ['mqtt', 'mqttv3.1']
   const listener = new Listener({
     refusesInDrain: true,
@@ -56,4 +62,9 @@ export async function openMqtt(options: MqttOptions): Promise<{ listener: Listen
     converse: (client) => new Connection(client, parts),
   })
   return { listener, close: () => listener.close() }
+}
+
+function atLeast(min: number, option: string, value: number | undefined): number | undefined {
+  if (value === undefined || (Number.isSafeInteger(value) && value >= min)) return value
+  throw new GrapevineError('InvalidOption', `option \`${option}\` takes a whole number from ${min}`, { option })
 }

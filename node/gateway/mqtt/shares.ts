@@ -127,6 +127,10 @@ export class Shares {
     // A message that was sent directly to the queue has no subject.
     const subjectOf = (headers: Headers) => headers[subjectHeaders.name] ?? filter
     const sink: Sink = {
+      holding: () => {
+        const [{ client, clientId }, { shareCredit, count }] = [this.#link, this.#deliveries]
+        return { connection: client, name: clientId, prefetch: shareCredit, unacknowledged: count }
+      },
       hasRoom: () => this.#deliveries.hasRoom(),
       mayRead: (headers) => scope.subjects.mayRead(subjectOf(headers)),
       onDelivery: (delivery) => {

@@ -68,9 +68,6 @@ export class Connection implements Conversation {
     this.#session?.requests.onRoom()
   }
 
-  /** OpenWire has no command for this. A client that waits for its sends notices that they take long. */
-  onBlocked(): void {}
-
   /** Sends no error, because an error would reach the application of a client that is about to fail over. */
   onForced(): void {
     this.#isClosed = true

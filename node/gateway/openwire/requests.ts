@@ -106,7 +106,7 @@ export class Requests {
     const transaction = transactionId && this.#transactions.get(transactionId)
     let done = (async () => {
       const [destination, message] = [destinationIn(given.destination), messageIn(given)]
-      const options = { isDeduplicated: this.#isFaultTolerant }
+      const options = { isDeduplicated: this.#isFaultTolerant, isAwaited: responseRequired }
       await (transaction?.work ?? this.#wire.client).send(destination, message, options).catch((error: JmsError) => {
         if (error.reason !== 'not-found' || !isTemporary(destination)) throw error
         // A reply to a requester that has left is no reason to alarm a connection that did not wait for the result.

@@ -1,8 +1,10 @@
 /**
- * Calls the HTTP API of the peer with a session token. The console gets the token in exchange for the one-time code in
- * a sign-in link. All tabs of a browser share the token, which is valid until the peer stops.
+ * Calls the HTTP API of the peer with a session token. The console gets the token for a password, or for the
+ * one-time code in a sign-in link. All tabs of a browser share the token, until it expires or the peer stops.
  */
+import type { CallerJson } from '../http/api/page.ts'
 import type { Failure } from '../http/failures.ts'
+import { me } from './me.ts'
 
 const tokenKey = 'grapevine token'
 
@@ -32,21 +34,33 @@ export async function enter(): Promise<boolean> {
   if (word !== undefined) {
     location.replace('#/overview')
     try {
-      const { token } = await post<{ token: string }>('/v1/session', { word })
-      localStorage.setItem(tokenKey, token)
+      await signIn({ word })
     } catch (error) {
       if (localStorage.getItem(tokenKey) === null) throw error
     }
   }
   if (localStorage.getItem(tokenKey) === null) return false
   try {
-    await get('/v1/status')
+    me.value = await get<CallerJson>('/v1/whoami')
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 401)) throw error
     localStorage.removeItem(tokenKey)
     return false
   }
   return true
+}
+
+export async function signIn(proof: { word: string } | { user: string; password: string }): Promise<void> {
+  localStorage.setItem(tokenKey, (await post<{ token: string }>('/v1/session', proof)).token)
+}
+
+export async function signOut(): Promise<void> {
+  try {
+    await post('/v1/session/end')
+  } finally {
+    localStorage.removeItem(tokenKey)
+    location.reload()
+  }
 }
 
 export function get<T>(path: string): Promise<T> {

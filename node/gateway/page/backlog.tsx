@@ -1,59 +1,112 @@
-/** Lists the queues and groups with their numbers of unacknowledged records, for the web console's overview page. */
+/** Shows on the overview page which messages have waited longest in the whole cluster, why, and who holds them. */
+import type { ClusterInventory, InventoryConsumer, InventoryItem, InventoryQueue } from '../../base/types.ts'
 import { linkTo } from './address.ts'
-import { type GroupRow, logGroupRow, topicGroupRow } from './groups.tsx'
-import { useGroups, useLogs, useQueues } from './state.ts'
-import { splitName } from './stored-name.ts'
+import { Holders, sourceLinkOf } from './consumers.tsx'
+import { NamespaceTag } from './parts.tsx'
 import { Table } from './table.tsx'
+import { duration, many, rate, sum } from './text.ts'
 
-export interface Backlog {
-  kind: 'queue' | 'topic group' | 'log group'
-  name: string
+export interface Backlog extends Pick<InventoryItem, 'name' | 'namespace' | 'oldestAgeMs'> {
+  kind: 'queue' | 'topic group' | 'log group' | 'subscription' | 'session'
   link: string
-  /** Undefined if this peer cannot count the records. */
+  /** Undefined if no peer that stores the records has answered. */
   records: number | undefined
+  why: string
+  consumers: InventoryConsumer[]
 }
 
-const listedMax = 8
+const listedMax = 10
+const kinds = { group: 'topic group', 'log-group': 'log group', subscription: 'subscription' } as const
 
-export function useBacklogs(): Backlog[] | undefined {
-  const [queues, groups, logs] = [useQueues(), useGroups(), useLogs()]
-  if (queues === undefined || groups === undefined) return undefined
-  const ofQueues = queues.map(
-    ({ name, records }): Backlog => ({
-      kind: 'queue',
-      name: labelOf(name),
-      link: linkTo('queues', name),
-      records,
+export function backlogsOf({ queues, subscriptions, sessions }: ClusterInventory): Backlog[] {
+  return [
+    ...queues.map((queue): Backlog => {
+      const link = linkTo('queues', queue.storedName)
+      return { ...queue, kind: 'queue', link, records: queue.backlog, why: stateOf(queue) }
     }),
-  )
-  return [...ofQueues, ...[...groups.map(topicGroupRow), ...(logs?.groups ?? []).map(logGroupRow)].map(ofGroup)]
+    ...subscriptions.map(
+      (each): Backlog => ({
+        ...each,
+        kind: kinds[each.kind],
+        name: `${each.name} on ${each.source}`,
+        link: sourceLinkOf(each),
+        records: each.backlog,
+        why: each.kind === 'subscription' ? 'Not yet read' : progressOf(each.consumers, each.acknowledgedPerSecond),
+      }),
+    ),
+    ...sessions.map(
+      (session): Backlog => ({
+        ...session,
+        kind: 'session',
+        link: `${linkTo('subjects')}?${new URLSearchParams({ find: session.name })}`,
+        records: session.backlog,
+        why: session.offlineMs === undefined ? 'Connected' : `Offline for ${duration(session.offlineMs)}`,
+        consumers: [],
+      }),
+    ),
+  ]
 }
 
-function ofGroup({ kind, name, source, link, lag }: GroupRow): Backlog {
-  return { kind: `${kind} group`, name: `${name} on ${labelOf(source)}`, link, records: lag }
+function stateOf({ isOffline, isPaused, holdsDeadLetters, consumers, rates, ...counts }: InventoryQueue): string {
+  if (isOffline) return 'No majority of replicas'
+  if (counts.backlog === undefined) return 'No replica has answered'
+  if (isPaused) return 'Paused'
+  if (counts.delayed === counts.backlog) return 'Delayed'
+  if (holdsDeadLetters && consumers.length === 0) return 'Dead letters'
+  if (rates.acknowledged > 0 && rates.stored > 1.1 * rates.acknowledged)
+    return `Falling behind: ${rate(rates.stored)}/s in, ${rate(rates.acknowledged)}/s out`
+  return progressOf(consumers, rates.acknowledged)
 }
 
-function labelOf(stored: string): string {
-  const { namespace, name } = splitName(stored)
-  return namespace === '/' ? name : `${name} (${namespace})`
+function progressOf(consumers: readonly InventoryConsumer[], acknowledged = 0): string {
+  if (acknowledged > 0) return `Moving at ${rate(acknowledged)}/s`
+  if (consumers.length === 0) return 'No consumer'
+  if (consumers.every(({ prefetch, unacknowledged = 0 }) => prefetch && unacknowledged >= prefetch))
+    return 'Prefetch full, nothing acknowledged'
+  return sum(consumers.map(({ unacknowledged }) => unacknowledged)) > 0 ? 'Nothing acknowledged' : 'Nothing taken'
 }
 
 export function BacklogTable({ backlogs }: { backlogs: Backlog[] }) {
-  const largest = backlogs.filter(({ records }) => records).sort((a, b) => (b.records ?? 0) - (a.records ?? 0))
-  if (largest.length === 0) return null
+  // Held messages come first, because thousands of queues without a consumer would hide the one that hangs.
+  const isHeld = ({ consumers, why }: Backlog) => Number(consumers.length > 0 && !why.startsWith('Moving'))
+  const minutesOf = ({ oldestAgeMs = 0 }: Backlog) => Math.floor(oldestAgeMs / 60_000)
+  const waiting = backlogs
+    .filter(({ records }) => records !== 0)
+    .sort((a, b) => isHeld(b) - isHeld(a) || minutesOf(b) - minutesOf(a) || (b.records ?? 0) - (a.records ?? 0))
+  if (waiting.length === 0) return null
   return (
     <section>
-      <h2>Largest backlogs</h2>
+      <h2>Waiting messages</h2>
       <Table
-        label="Largest backlogs"
-        rows={largest.slice(0, listedMax)}
-        keyOf={({ link }) => link}
+        label="Waiting messages"
+        rows={waiting.slice(0, listedMax)}
+        keyOf={({ kind, namespace, name }) => `${kind} ${namespace} ${name}`}
         columns={[
-          { head: 'Name', cell: ({ name, link }) => <a href={link}>{name}</a> },
-          { head: 'Type', cell: ({ kind }) => kind },
+          {
+            head: 'Where',
+            cell: ({ name, namespace, link, kind }) => (
+              <>
+                <a href={link}>{name}</a>
+                <NamespaceTag namespace={namespace} /> <small>{kind}</small>
+              </>
+            ),
+          },
           { head: 'Backlog', by: ({ records }) => records },
+          ageColumn,
+          { head: 'Why', cell: ({ why }) => why },
+          { head: 'Held by', cell: ({ consumers }) => (consumers.length === 0 ? '–' : <Holders of={consumers} />) },
         ]}
       />
+      {waiting.length > listedMax && (
+        <p class="soft">{many(waiting.length - listedMax, 'more backlog is', 'more backlogs are')} not shown.</p>
+      )}
     </section>
   )
+}
+
+export const ageColumn = {
+  head: 'Oldest',
+  by: ({ oldestAgeMs }: { oldestAgeMs?: number | undefined }) => oldestAgeMs,
+  cell: ({ oldestAgeMs }: { oldestAgeMs?: number | undefined }) =>
+    oldestAgeMs === undefined ? '–' : duration(oldestAgeMs),
 }

@@ -1,7 +1,10 @@
 /** The console page that lists the protocols that this peer serves, and the clients of each protocol. */
-import type { ServedClient, ServedProtocol } from '../../base/types.ts'
-import { Empty, Loading, Title } from './parts.tsx'
-import { useStatus } from './state.ts'
+import type { InventoryConnection, ServedClient, ServedProtocol } from '../../base/types.ts'
+import { post } from './api.ts'
+import { Ask } from './forms.tsx'
+import { isAdministrator, seesCluster } from './me.ts'
+import { Empty, Loading, NamespaceTag, Peer, Title } from './parts.tsx'
+import { useInventory, useStatus } from './state.ts'
 import { Table } from './table.tsx'
 import { duration, many, rate } from './text.ts'
 
@@ -10,15 +13,17 @@ const busyMs = 10_000
 
 export function Clients() {
   const status = useStatus()
+  const connections = useInventory()?.connections ?? []
   if (status === undefined) return <Loading />
   const { serves = [] } = status
   return (
     <>
       <Title text="Clients" />
+      <Connections connections={connections} />
       {serves.map((served) => (
-        <Served key={served.protocol} served={served} />
+        <Served key={served.endpoint} served={served} />
       ))}
-      {serves.every(({ protocol }) => protocol === 'api') && (
+      {seesCluster() && serves.every(({ protocol }) => protocol === 'api') && (
         <Empty>
           This peer serves no protocol. To accept clients of RabbitMQ, Amazon SQS or Kafka, start the peer with{' '}
           <code>--serve amqp</code> or <code>--serve sqs</code>.
@@ -28,12 +33,59 @@ export function Clients() {
   )
 }
 
+function Connections({ connections }: { connections: InventoryConnection[] }) {
+  if (connections.length === 0) return <Empty>No client of a protocol is connected to the cluster.</Empty>
+  const now = Date.now()
+  return (
+    <Table
+      isMain
+      label="Connections"
+      rows={connections}
+      keyOf={({ peer, name }) => `${peer} ${name}`}
+      textOf={({ address, user, namespace, protocol, client }) =>
+        [address, user, namespace, protocol, ...Object.values(client)].join(' ')
+      }
+      columns={[
+        {
+          head: 'Address',
+          by: ({ address }) => address,
+          cell: ({ address, namespace }) => (
+            <>
+              {address}
+              <NamespaceTag namespace={namespace} />
+            </>
+          ),
+        },
+        { head: 'Name', by: ({ client }) => client.connection_name ?? client.product ?? '–' },
+        { head: 'Protocol', by: ({ protocol, isSecure }) => (isSecure ? `${protocol} with TLS` : protocol) },
+        { head: 'User', by: ({ user }) => user || '–' },
+        { head: 'Peer', cell: ({ peer }) => <Peer id={peer} /> },
+        { head: 'State', by: ({ state }) => state },
+        { head: 'Open for', by: ({ since }) => now - since, cell: ({ since }) => duration(now - since) },
+        ...(isAdministrator() ? [{ head: '', cell: (each: InventoryConnection) => <Close {...each} /> }] : []),
+      ]}
+    />
+  )
+}
+
+function Close({ peer, name, address }: InventoryConnection) {
+  const close = async () => {
+    await post('/v1/connection/close', { peer, name })
+    return `The connection from ${address} was closed.`
+  }
+  return (
+    <Ask label="Close…" title={`Close the connection from ${address}`} verb="Close the connection" isDanger act={close}>
+      <p>Its unacknowledged messages go to other consumers. The client may connect again.</p>
+    </Ask>
+  )
+}
+
 function Served({ served }: { served: ServedProtocol }) {
   const { protocol, endpoint, connections, clients } = served
   const now = Date.now()
   return (
     <section>
-      <h2>{protocol === 'api' ? 'Local API' : protocol.toUpperCase()}</h2>
+      <h2>{protocol === 'api' ? 'HTTP API' : protocol.toUpperCase()} on this peer</h2>
       <p>
         Clients connect to <code>{endpoint}</code>. {many(connections, 'connection is', 'connections are')} open.
       </p>

@@ -4,6 +4,7 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { textIn, useSubmit } from './forms.tsx'
+import { isReadOnly } from './me.ts'
 import { Failure } from './parts.tsx'
 import { many } from './text.ts'
 
@@ -25,6 +26,7 @@ export function Compose({ verb, noun, children, send }: ComposeProps) {
   const { submit, failure, isBusy } = useSubmit(async (form) =>
     send({ value, headers: headersIn(textIn(form, 'headers')) }, form),
   )
+  if (isReadOnly()) return null
   return (
     <details class="compose">
       <summary>

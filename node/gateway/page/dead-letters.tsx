@@ -3,7 +3,9 @@ import { useEffect, useState } from 'preact/hooks'
 import type { DeadLettersJson } from '../http/record-json.ts'
 import type { ShownRecord } from '../http/search.ts'
 import { post } from './api.ts'
+import { useChosen } from './chosen.tsx'
 import { Ask } from './forms.tsx'
+import { isReadOnly } from './me.ts'
 import { Records, reasonColumn, shownOf } from './records.tsx'
 import { many, messageOf } from './text.ts'
 import { useTopics } from './topics.tsx'
@@ -28,7 +30,7 @@ export function DeadLetters({ name, from, to, api, group }: DeadLettersProps) {
   // create it.
   const end = useTopics()?.find((topic) => topic.name === to)?.endOffset ?? 0
   const look = async () => {
-    if (end === 0) return
+    if (end === 0 || isReadOnly()) return
     try {
       const { records } = await post<DeadLettersJson>(`${api}/dead`, { ...group, max: lettersMax })
       setLetters(records.map(shownOf))
@@ -38,11 +40,13 @@ export function DeadLetters({ name, from, to, api, group }: DeadLettersProps) {
   }
   // biome-ignore lint/correctness/useExhaustiveDependencies: `look` depends on these
   useEffect(() => void look(), [from, name, end])
-  const redrive = async () => {
-    const { count: moved } = await post<{ count: number }>(`${api}/redrive`, group)
+  const move = async (ids?: string[]) => {
+    const { count: moved } = await post<{ count: number }>(`${api}/redrive`, { ...group, ids })
     await look()
-    return `${many(moved, 'dead letter')} redriven to ${name}.`
+    return moved
   }
+  const redrive = async () => `${many(await move(), 'dead letter')} redriven to ${name}.`
+  const chosen = useChosen(name, move)
   if (letters.length === 0) return failure === '' ? null : <p class="bad">{failure}</p>
   const some = letters.length < lettersMax ? many(letters.length, 'dead letter') : `At least ${lettersMax} dead letters`
   return (
@@ -54,8 +58,9 @@ export function DeadLetters({ name, from, to, api, group }: DeadLettersProps) {
             {some} will be redelivered to this group. Other readers of {from} are not affected.
           </p>
         </Ask>
+        {chosen.button}
       </div>
-      <Records label={`Dead letters of ${name}`} source={name} records={letters} more={[reasonColumn]} />
+      <Records label={`Dead letters of ${name}`} source={from} records={letters} more={[reasonColumn, chosen.column]} />
     </>
   )
 }

@@ -24,7 +24,7 @@ export function Events() {
   )
 }
 
-const harmless = ['friend-joined', 'friend-left', 'carrying', 'released', 'damage-repaired', 'topic-deleted']
+const harmless = ['friend-joined', 'friend-left', 'carrying', 'released', 'damage-repaired', 'topic-deleted', 'changed']
 
 function isBad({ type }: PeerEvent): boolean {
   return !harmless.includes(type)
@@ -94,6 +94,8 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
       ]
     case 'login-refused':
       return `The ${event.protocol.toUpperCase()} login of ${event.user} from ${event.address} was refused: ${event.reason}.`
+    case 'changed':
+      return `${event.user} at ${event.address} made a change: ${event.action}`
     case 'limit-reached':
       return event.reason
     default:

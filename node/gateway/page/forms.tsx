@@ -1,6 +1,7 @@
 /** Provides the dialogs, forms and input fields of the web console. */
 import type { ComponentChildren } from 'preact'
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { isReadOnly } from './me.ts'
 import { Failure } from './parts.tsx'
 import { refresh, say } from './state.ts'
 import { count, messageOf } from './text.ts'
@@ -39,6 +40,7 @@ interface DialogProps {
 /** A button that opens a dialog. The action runs only when the user confirms it there. */
 export function Ask({ label, isDisabled, ...dialog }: DialogProps & { label: string; isDisabled?: boolean }) {
   const [isOpen, setOpen] = useState(false)
+  if (isReadOnly()) return null
   return (
     <>
       <button type="button" onClick={() => setOpen(true)} disabled={isDisabled}>
@@ -81,7 +83,7 @@ export function SettingsForm({ act, children }: { act: Act; children: ComponentC
       {children}
       <Failure text={failure} />
       <div class="actions wide">
-        <button type="submit" class="main" disabled={isBusy}>
+        <button type="submit" class="main" disabled={isBusy || isReadOnly()}>
           Save
         </button>
       </div>

@@ -14,7 +14,7 @@ import { Table } from './table.tsx'
 import { allOf, duration, exactDuration, rate } from './text.ts'
 
 export function Group({ topic, name }: { topic: string; name: string }) {
-  const groups = useGroups()
+  const groups = useGroups(topic)
   const group = groups?.find((each) => each.topic === topic && each.name === name)
   const history = useHistory(`group/${topic}/${name}`)
   const published = useHistory(`topic/${topic}`)?.values.published
@@ -92,15 +92,7 @@ function Settings({ settings: { type, leaseMs, maxReceives, deadLetter, quorum }
   )
 }
 
-export function Members({
-  label,
-  members,
-  slots,
-}: {
-  label: string
-  members: GroupSummary['members']
-  slots?: number
-}) {
+function Members({ label, members, slots }: { label: string; members: GroupSummary['members']; slots?: number }) {
   if (members.length === 0) return <Empty>No consumer is connected.</Empty>
   return (
     <Table

@@ -5,11 +5,12 @@
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'
+import { ConsumerTable } from './consumers.tsx'
 import { DeadLetters } from './dead-letters.tsx'
 import { DeleteGroup } from './group.tsx'
 import { commaList, Empty, Fact, Loading, Named, Peer, Title } from './parts.tsx'
 import { Seek } from './seek.tsx'
-import { useLogs } from './state.ts'
+import { useInventory, useLogs } from './state.ts'
 import { Table } from './table.tsx'
 
 export function LogGroup({ log, name }: { log: string; name: string }) {
@@ -17,6 +18,10 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
   const group = groups?.find((each) => each.log === log && each.name === name)
   const history = useHistory(`log/${log}/${name}`)
   const ref = { log, group: name }
+  const subscriptions = useInventory()?.subscriptions
+  const listed = subscriptions?.find(
+    (each) => each.kind === 'log-group' && each.storedSource === log && each.name === name,
+  )
   const consumers = [...new Set(group?.members?.map(({ peer }) => peer))]
   return (
     <>
@@ -53,6 +58,8 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
               <Fact name="On peers">{commaList(consumers.map((id) => <Peer key={id} id={id} />))}</Fact>
             </dl>
           </div>
+          <h2>Consumers</h2>
+          <ConsumerTable label={`Consumers of ${name}`} consumers={subscriptions && (listed?.consumers ?? [])} />
           <h2>Partitions</h2>
           <Table
             label={`Partitions of ${name}`}

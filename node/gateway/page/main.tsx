@@ -3,8 +3,9 @@ import { signal } from '@preact/signals'
 import { render, type VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { linkTo, place } from './address.ts'
-import { ApiError, codeInAddress, enter } from './api.ts'
+import { ApiError, codeInAddress, enter, signOut } from './api.ts'
 import { Clients } from './clients.tsx'
+import { Consumers } from './consumers.tsx'
 import { Events } from './events.tsx'
 import { Exchange, Exchanges } from './exchanges.tsx'
 import { Group } from './group.tsx'
@@ -13,14 +14,18 @@ import icon from './icon.svg'
 import { Log } from './log.tsx'
 import { LogGroup } from './log-group.tsx'
 import { Logs } from './logs.tsx'
+import { isAdministrator, me, seesCluster } from './me.ts'
 import { Namespace, Namespaces } from './namespaces.tsx'
 import { Overview } from './overview.tsx'
 import { Peers } from './peers.tsx'
 import { Queue } from './queue.tsx'
 import { Queues } from './queues.tsx'
 import { OneRecord } from './record.tsx'
+import { Schema, Schemas } from './schemas.tsx'
 import { Settings } from './settings.tsx'
-import { notice, say, trouble, useStatus } from './state.ts'
+import { SignIn } from './sign-in.tsx'
+import { hasEnded, notice, say, trouble, useStatus } from './state.ts'
+import { Subjects } from './subjects.tsx'
 import { shortId } from './text.ts'
 import { Topic } from './topic.tsx'
 import { Topics } from './topics.tsx'
@@ -51,6 +56,14 @@ const views: Record<string, (names: (string | undefined)[]) => VNode> = {
     ) : (
       <Group key={`${topic}/${name}`} topic={topic} name={name} />
     ),
+  subjects: ([part]) => <Subjects part={part} />,
+  schemas: ([namespace, subject, version]) =>
+    namespace === undefined || subject === undefined ? (
+      <Schemas />
+    ) : (
+      <Schema key={`${namespace} ${subject}`} {...{ namespace, subject, version }} />
+    ),
+  consumers: () => <Consumers />,
   clients: () => <Clients />,
   users: ([name]) => (name === undefined ? <Users /> : <User key={name} name={name} />),
   namespaces: ([name]) => (name === undefined ? <Namespaces /> : <Namespace key={name} name={name} />),
@@ -58,7 +71,14 @@ const views: Record<string, (names: (string | undefined)[]) => VNode> = {
   settings: () => <Settings />,
 }
 
+function isShown(view: string): boolean {
+  return view === 'users'
+    ? isAdministrator()
+    : seesCluster() || !['peers', 'events', 'settings', 'records'].includes(view)
+}
+
 function viewOf(view: string, names: string[]): VNode | undefined {
+  if (!isShown(view)) return <p>Your user may not see this view.</p>
   if (view === 'records') return <OneRecord key={names.join('/')} id={names.join('/')} />
   return Object.hasOwn(views, view) ? views[view]?.(names) : <Overview />
 }
@@ -93,11 +113,13 @@ function Page() {
           <img src={icon} alt="" width="24" height="24" /> Grapevine
         </a>
         <nav aria-label="Views">
-          {Object.keys(views).map((each) => (
-            <a key={each} href={linkTo(each)} aria-current={section === each ? 'page' : undefined}>
-              {each}
-            </a>
-          ))}
+          {Object.keys(views)
+            .filter(isShown)
+            .map((each) => (
+              <a key={each} href={linkTo(each)} aria-current={section === each ? 'page' : undefined}>
+                {each}
+              </a>
+            ))}
         </nav>
         {status !== undefined && (
           <a class="me" href={linkTo('peers', status.id)}>
@@ -110,6 +132,10 @@ function Page() {
           onClick={() => setTheme(themes[(themes.indexOf(theme.value) + 1) % themes.length] ?? 'auto')}
         >
           Theme: {theme.value}
+        </button>
+        <button type="button" class="link" onClick={signOut}>
+          Sign out{me.value?.user !== undefined && ` ${me.value.user}`}
+          {me.value?.level === 'read-only' && ' (read-only)'}
         </button>
       </header>
       {trouble.value !== undefined && <Trouble error={trouble.value} />}
@@ -130,28 +156,18 @@ function Page() {
   )
 }
 
-function Trouble({ error }: { error: ApiError }) {
-  const texts: Record<number, string> = {
-    0: 'The peer does not respond. Check that it is still running. The console shows the last data that it received.',
-    401: 'This session has ended, because the peer was restarted. Run “grapevine open” to sign in again.',
-  }
-  return (
-    <p class="trouble" role="alert">
-      {texts[error.status] ?? `The data may be out of date: ${error.message}.`}
-    </p>
-  )
+/** Leaving the page when the session has ended also stops its polls. */
+function Console() {
+  return hasEnded.value ? <SignIn why="This session has ended. It has expired, or the peer was restarted." /> : <Page />
 }
 
-function Locked({ why }: { why: string }) {
+function Trouble({ error }: { error: ApiError }) {
+  const silent =
+    'The peer does not respond. Check that it is still running. The console shows the last data that it received.'
   return (
-    <main class="locked">
-      <h1>Grapevine</h1>
-      <p>{why}</p>
-      <p>
-        Run <code>grapevine open</code> on the machine of the peer. The command opens the web console with a sign-in
-        link that works once.
-      </p>
-    </main>
+    <p class="trouble" role="alert">
+      {error.status === 0 ? silent : `The data may be out of date: ${error.message}.`}
+    </p>
   )
 }
 
@@ -163,12 +179,12 @@ addEventListener('hashchange', () => {
 })
 const root = document.getElementById('page') as HTMLElement
 try {
-  if (await enter()) render(<Page />, root)
+  if (await enter()) render(<Console />, root)
   else {
     // Reload when another tab signs in and stores a token.
     addEventListener('storage', () => location.reload())
-    render(<Locked why="This browser is not signed in." />, root)
+    render(<SignIn why="This browser is not signed in." />, root)
   }
 } catch (error) {
-  render(<Locked why={error instanceof ApiError ? `Signing in failed: ${error.message}.` : String(error)} />, root)
+  render(<SignIn why={error instanceof ApiError ? `Signing in failed: ${error.message}.` : String(error)} />, root)
 }

@@ -3,12 +3,13 @@ import type { ComponentChildren } from 'preact'
 import type { Member, Shortfall } from '../../base/types.ts'
 import type { HealthJson } from '../http/api/page.ts'
 import { linkTo } from './address.ts'
-import { type Backlog, BacklogTable, useBacklogs } from './backlog.tsx'
+import { type Backlog, BacklogTable, backlogsOf } from './backlog.tsx'
 import { Chart, useHistory } from './chart.tsx'
 import { type KnownPeer, peerLabel, useKnownPeers, useMembers } from './cluster.ts'
+import { seesCluster } from './me.ts'
 import { Empty, Named, Title } from './parts.tsx'
 import { PeerTable } from './peers.tsx'
-import { trouble, usePolled } from './state.ts'
+import { trouble, useInventory, useLogs, usePolled } from './state.ts'
 import { Table } from './table.tsx'
 import { bytes, count, many, rate, sum } from './text.ts'
 
@@ -18,19 +19,26 @@ export function Overview() {
   const health = usePolled<HealthJson>('/v1/health', 5_000)
   const members = useMembers()
   const peers = useKnownPeers()
-  const backlogs = useBacklogs()
+  const inventory = useInventory()
+  const backlogs = inventory && backlogsOf(inventory)
+  if (!seesCluster())
+    return (
+      <>
+        <Title text="Overview" />
+        {backlogs?.every(({ records }) => records === 0) && <Empty>No messages are waiting in your namespaces.</Empty>}
+        <BacklogTable backlogs={backlogs ?? []} />
+      </>
+    )
   return (
     <>
       <Title text="Overview" />
       <Verdict health={health} members={members} />
       <Tiles health={health} members={members} peers={peers} backlogs={backlogs} />
+      <BacklogTable backlogs={backlogs ?? []} />
       <Charts backlogs={backlogs} />
       <h2>Peers</h2>
       {peers !== undefined && <PeerTable peers={peers} />}
-      <div class="columns">
-        <BacklogTable backlogs={backlogs ?? []} />
-        <Shortfalls shortfalls={health?.shortfalls ?? []} />
-      </div>
+      <Shortfalls shortfalls={health?.shortfalls ?? []} />
     </>
   )
 }
@@ -43,8 +51,7 @@ interface Known {
 function verdictOf({ health, members = [] }: Known): [Level, title: string, detail: string] {
   const down = members.filter(({ state }) => state !== 'running').map(({ id }) => peerLabel(id))
   const absent = down.length === 0 ? '' : `${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} not running.`
-  if (trouble.value?.status === 0 || trouble.value?.status === 401)
-    return ['unknown', 'Unknown', 'The console has lost its connection to the peer.']
+  if (trouble.value?.status === 0) return ['unknown', 'Unknown', 'The console has lost its connection to the peer.']
   if (health === undefined) return ['unknown', 'Checking…', absent]
   if (health.findings.some(({ severity }) => severity === 'wrong')) return ['wrong', 'Unhealthy', absent]
   if (health.findings.length > 0 || down.length > 0) return ['risk', 'Working, with warnings', absent]
@@ -143,6 +150,8 @@ function Tile({ name, value = '–', isBad = false, children }: TileProps) {
 
 function Charts({ backlogs }: { backlogs: Backlog[] | undefined }) {
   const history = useHistory('total')
+  // The peer samples its logs only while their status is polled.
+  useLogs()
   const { published, sent, appended, queued, lag, logLag } = history?.values ?? {}
   const now = (kind: Backlog['kind']) =>
     backlogs && sum(backlogs.map((each) => (each.kind === kind ? each.records : 0)))
@@ -169,9 +178,7 @@ function Charts({ backlogs }: { backlogs: Backlog[] | undefined }) {
           ]}
         />
       </div>
-      {backlogs?.some(({ records }) => records === undefined) && (
-        <Empty>These figures leave out the topics and queues that this peer does not store.</Empty>
-      )}
+      <Empty>The lines cover what this peer stores, up to 1,000 queues.</Empty>
     </>
   )
 }

@@ -10,6 +10,8 @@ export function Empty({ children }: { children: ComponentChildren }) {
 
 export const Loading = () => <Empty>Loading…</Empty>
 
+export const NoMessages = () => <Empty>A read-only user cannot see messages.</Empty>
+
 export function Failure({ text }: { text: string }) {
   if (text === '') return null
   return (
@@ -44,13 +46,12 @@ export function Named({ view, name }: { view: string; name: string }) {
       <a href={linkTo(view, name)} title={name}>
         {splitName(name).name}
       </a>
-      <NamespaceTag of={name} />
+      <NamespaceTag namespace={splitName(name).namespace} />
     </>
   )
 }
 
-function NamespaceTag({ of }: { of: string }) {
-  const { namespace } = splitName(of)
+export function NamespaceTag({ namespace }: { namespace: string }) {
   return namespace === '/' ? null : (
     <span class="tag" title="Namespace">
       {namespace}
@@ -107,7 +108,7 @@ export function Tabs({ at, parts }: { at: string[]; parts: [part: string, label:
   const [view = '', ...names] = at
   const now = place.value.names[names.length] ?? ''
   return (
-    <nav class="tabs" aria-label={`About ${names.at(-1)}`}>
+    <nav class="tabs" aria-label={`About ${at.at(-1)}`}>
       {parts.map(([part, label]) => (
         <a
           key={part}

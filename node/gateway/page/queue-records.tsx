@@ -5,11 +5,13 @@ import type { Rules } from '../../broker/queue-catalog.ts'
 import type { BrowsedJson } from '../http/api/queue.ts'
 import type { ShownRecord } from '../http/search.ts'
 import { post } from './api.ts'
+import { useChosen } from './chosen.tsx'
 import { Ask, repeat } from './forms.tsx'
-import { Empty, Failure, Loading, Named } from './parts.tsx'
+import { isReadOnly } from './me.ts'
+import { Empty, Failure, Loading, Named, NoMessages } from './parts.tsx'
 import { deadLetterRouting } from './queue-rules.tsx'
 import { type ListedRecord, Records, reasonColumn, shownOf } from './records.tsx'
-import { changes, useQueues } from './state.ts'
+import { changes, useQueue, useQueues } from './state.ts'
 import type { Column } from './table.tsx'
 import { allOf, many, messageOf, when } from './text.ts'
 
@@ -78,10 +80,9 @@ export function Move({ queue }: { queue: QueueSummary }) {
 }
 
 export function DeadLetters({ queue, rules }: { queue: QueueSummary; rules: Rules }) {
-  const queues = useQueues()
   const { deadLetter } = queue.settings
   const { dead } = queue
-  const letters = queues?.find(({ name }) => name === deadLetter) ?? {
+  const letters = useQueue(deadLetter)?.[0] ?? {
     name: deadLetter,
     settings: { type: 'shared' as const, quorum: false },
   }
@@ -89,6 +90,10 @@ export function DeadLetters({ queue, rules }: { queue: QueueSummary; rules: Rule
     const { count: moved } = await post<{ count: number }>('/v1/queue/redrive', refOf(queue))
     return `${many(moved, 'dead letter')} redriven to ${queue.name}.`
   }
+  const chosen = useChosen(
+    queue.name,
+    async (ids) => (await post<{ count: number }>('/v1/queue/redrive', { ...refOf(queue), ids })).count,
+  )
   const all = allOf(dead, 'dead letter')
   const routing = deadLetterRouting(queue.settings, rules)
   if (routing !== undefined && !dead) return <Empty>This queue does not keep its dead letters. {routing}</Empty>
@@ -101,12 +106,13 @@ export function DeadLetters({ queue, rules }: { queue: QueueSummary; rules: Rule
             The dead letters in {deadLetter} that came from {queue.name} are moved back, and count as new messages.
           </p>
         </Ask>
+        {chosen.button}
         <p class="soft">
           The dead letters are in the queue <Named view="queues" name={deadLetter} />, where you can also purge or move
           them.
         </p>
       </div>
-      <Browse queue={letters} more={[reasonColumn]} />
+      <Browse queue={letters} source={queue.name} more={[reasonColumn, chosen.column]} />
     </>
   )
 }
@@ -123,10 +129,16 @@ const stateColumn: Column<ListedRecord> = {
 
 interface BrowseProps {
   queue: QueueRef & { records?: number | undefined }
+  /** The queue whose schema decodes the values, if that is another queue. */
+  source?: string
   more?: Column<ListedRecord>[]
 }
 
-export function Browse({ queue, more = [stateColumn] }: BrowseProps) {
+export function Browse(props: BrowseProps) {
+  return isReadOnly() ? <NoMessages /> : <Messages {...props} />
+}
+
+function Messages({ queue, source = queue.name, more = [stateColumn] }: BrowseProps) {
   const [found, setFound] = useState<{ records: ShownRecord[]; next?: number }>()
   const [failure, setFailure] = useState('')
   const turn = useRef(0)
@@ -161,7 +173,7 @@ export function Browse({ queue, more = [stateColumn] }: BrowseProps) {
         </button>
       </p>
       {found.records.length > 0 && (
-        <Records label={`Messages of ${queue.name}`} source={queue.name} records={found.records} more={more} />
+        <Records label={`Messages of ${queue.name}`} source={source} records={found.records} more={more} />
       )}
       {found.next !== undefined && (
         <button type="button" onClick={() => look(found.records, found.next)}>

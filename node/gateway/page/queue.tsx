@@ -6,19 +6,19 @@ import { post } from './api.ts'
 import { IncomingBindings } from './bindings.tsx'
 import { ackRate, Chart, useHistory } from './chart.tsx'
 import { Compose, type Content, confirmedBy } from './compose.tsx'
+import { ConsumerTable } from './consumers.tsx'
 import { NumberField, numberIn, textIn } from './forms.tsx'
-import { Members } from './group.tsx'
 import { Empty, Loading, Named, NamedTitle, Tabs } from './parts.tsx'
 import { Browse, DeadLetters, Move, Purge, refOf } from './queue-records.tsx'
 import { QueueRules } from './queue-rules.tsx'
 import { QueueSettings } from './queue-settings.tsx'
-import { usePolled, useQueues } from './state.ts'
+import { useInventory, usePolled, useQueue } from './state.ts'
 import { count, rate } from './text.ts'
 import { Delete } from './topic-settings.tsx'
 
 export function Queue({ name }: { name: string }) {
-  const queues = useQueues()
-  const queue = queues?.find((each) => each.name === name)
+  const queues = useQueue(name)
+  const queue = queues?.[0]
   return (
     <>
       <NamedTitle list="Queues" name={name}>
@@ -46,7 +46,7 @@ export function Queue({ name }: { name: string }) {
 }
 
 function Known({ queue }: { queue: QueueSummary }) {
-  const { name, dead, members } = queue
+  const { name, dead } = queue
   const part = place.value.names[1]
   const rules = usePolled<Rules>(`/v1/queue/rules?queue=${encodeURIComponent(name)}`)
   if (rules === undefined) return <Loading />
@@ -69,14 +69,7 @@ function Known({ queue }: { queue: QueueSummary }) {
       {part === 'dead' ? (
         <DeadLetters queue={queue} rules={rules} />
       ) : part === 'receivers' ? (
-        <>
-          <Members label={`Consumers of ${name}`} members={members} />
-          {members.length > 0 && (
-            <Empty>
-              A peer is active if its clients consume from the queue, or if it enforces rules such as the message TTL.
-            </Empty>
-          )}
-        </>
+        <Receivers name={name} />
       ) : part === 'settings' ? (
         <QueueSettings queue={queue} rules={rules} />
       ) : (
@@ -87,6 +80,12 @@ function Known({ queue }: { queue: QueueSummary }) {
       )}
     </>
   )
+}
+
+function Receivers({ name }: { name: string }) {
+  const queues = useInventory()?.queues
+  const consumers = queues && (queues.find(({ storedName }) => storedName === name)?.consumers ?? [])
+  return <ConsumerTable label={`Consumers of ${name}`} consumers={consumers} />
 }
 
 function Charts({ queue: { name, ready, inFlight, delayed, dead } }: { queue: QueueSummary }) {

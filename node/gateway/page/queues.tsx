@@ -1,24 +1,19 @@
-import type { QueueSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
+import { ageColumn } from './backlog.tsx'
 import { Ask, Check, NameField, newNameIn } from './forms.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
 import { DeliveryFields, deliveryIn } from './queue-settings.tsx'
-import { useQueues } from './state.ts'
-import { searchText } from './stored-name.ts'
+import { useInventory } from './state.ts'
 import { known, Table } from './table.tsx'
 import { rate } from './text.ts'
-import { useTopics } from './topics.tsx'
 
 export function Queues() {
-  const queues = useQueues()
-  const topics = useTopics()
-  const rateOf = ({ name }: QueueSummary) => topics?.find((topic) => topic.name === name)?.rate ?? 0
-  const isPartial = queues?.some(({ records, dead }) => records === undefined || dead === undefined)
+  const queues = useInventory()?.queues.filter(({ engine }) => engine !== 'temporary')
   return (
     <>
       <Title text="Queues">
-        <Create existing={queues} />
+        <Create existing={queues?.map(({ storedName }) => ({ name: storedName }))} />
       </Title>
       {queues === undefined && <Loading />}
       {queues?.length === 0 && <Empty>There are no queues yet.</Empty>}
@@ -27,39 +22,50 @@ export function Queues() {
           isMain
           label="Queues"
           rows={queues}
-          keyOf={({ name }) => name}
-          textOf={searchText}
+          keyOf={({ storedName }) => storedName}
+          textOf={({ storedName, namespace, name }) => `${storedName} ${namespace} ${name}`}
           columns={[
-            { head: 'Queue', by: ({ name }) => name, cell: ({ name }) => <Named view="queues" name={name} /> },
-            { head: 'Type', by: ({ settings }) => (settings.type === 'key-shared' ? 'FIFO' : 'standard') },
+            {
+              head: 'Queue',
+              by: ({ storedName }) => storedName,
+              cell: ({ storedName }) => <Named view="queues" name={storedName} />,
+            },
+            { head: 'Engine', by: ({ engine }) => engine },
             { head: 'Ready', by: ({ ready }) => ready },
             { head: 'In flight', by: ({ inFlight }) => inFlight },
             { head: 'Delayed', by: ({ delayed }) => delayed },
             {
               head: 'Dead letters',
-              by: ({ dead }) => dead,
-              cell: ({ name, dead }) =>
-                dead ? (
-                  <a class="bad" href={linkTo('queues', name, 'dead')}>
-                    {known(dead)}
+              by: ({ deadLetters }) => deadLetters,
+              cell: ({ storedName, deadLetters }) =>
+                deadLetters > 0 ? (
+                  <a class="bad" href={linkTo('queues', storedName, 'dead')}>
+                    {known(deadLetters)}
                   </a>
                 ) : (
-                  known(dead)
+                  '0'
                 ),
             },
-            { head: 'Sent/s', by: rateOf, cell: (queue) => rate(rateOf(queue)) },
-            { head: 'Active peers', by: ({ members }) => members.length },
+            ageColumn,
+            { head: 'Sent/s', by: ({ rates }) => rates.stored, cell: ({ rates }) => rate(rates.stored) },
+            {
+              head: 'Acknowledged/s',
+              by: ({ rates }) => rates.acknowledged,
+              cell: ({ rates }) => rate(rates.acknowledged),
+            },
+            { head: 'Consumers', by: ({ consumers }) => consumers.length },
+            { head: 'Copies', by: ({ copies }) => copies },
           ]}
         />
       )}
-      {isPartial && (
-        <Empty>A dash means that this peer does not store the queue. Open the console of a peer that does.</Empty>
+      {queues?.some(({ ready }) => ready === undefined) && (
+        <Empty>A dash means that no peer that stores the queue has answered.</Empty>
       )}
     </>
   )
 }
 
-function Create({ existing }: { existing: QueueSummary[] | undefined }) {
+function Create({ existing }: { existing: { name: string }[] | undefined }) {
   const create = async (form: FormData) => {
     const queue = newNameIn(form, existing)
     // Requesting the statistics of a queue creates the queue.

@@ -105,11 +105,11 @@ async function copy(text: string): Promise<void> {
   say('Copied.')
 }
 
-function cut(text: string, chars: number): string {
+export function cut(text: string, chars: number): string {
   return text.length > chars ? `${text.slice(0, chars)}…` : text
 }
 
-function pretty({ value, encoding, isDecoded }: ListedRecord): string {
+export function pretty({ value, encoding, isDecoded }: Pick<ListedRecord, 'value' | 'encoding' | 'isDecoded'>): string {
   // Parsing would round a long number.
   if (isDecoded && /\d{16}/.test(value)) return value
   if (encoding === 'base64') return `(base64) ${value}`
@@ -137,14 +137,21 @@ export const reasonColumn: Column<ListedRecord> = {
   },
 }
 
-/** Converts a queue's message for display. Its base64 value is shown as text if the bytes are valid UTF-8. */
-export function shownOf({ value, ...rest }: QueueRecordJson): ShownRecord {
+export function shownOf(record: QueueRecordJson): ShownRecord {
+  return { ...record, id: `${record.feed}/${record.index}`, ...shownValueOf(record.value) }
+}
+
+/** A base64 value is shown as text if its bytes are valid UTF-8. */
+export function shownValueOf(value: string): ShownValue {
   const raw = Uint8Array.from(atob(value), (char) => char.charCodeAt(0))
-  const about = { ...rest, id: `${rest.feed}/${rest.index}`, bytes: raw.length }
   try {
-    return { ...about, value: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(raw), encoding: 'text' }
+    return {
+      value: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(raw),
+      encoding: 'text',
+      bytes: raw.length,
+    }
   } catch {
     // The bytes are not UTF-8.
-    return { ...about, value, encoding: 'base64' }
+    return { value, encoding: 'base64', bytes: raw.length }
   }
 }

@@ -3,7 +3,8 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Found, Range } from '../http/scan.ts'
 import { place, setQuery } from './address.ts'
 import { get } from './api.ts'
-import { Empty, Failure } from './parts.tsx'
+import { isReadOnly } from './me.ts'
+import { Empty, Failure, NoMessages } from './parts.tsx'
 import { type ListedRecord, Records } from './records.tsx'
 import { changes } from './state.ts'
 import { count, many, messageOf, when } from './text.ts'
@@ -21,7 +22,11 @@ interface SearchProps {
   end: number
 }
 
-export function Search({ source, end }: SearchProps) {
+export function Search(props: SearchProps) {
+  return isReadOnly() ? <NoMessages /> : <Results {...props} />
+}
+
+function Results({ source, end }: SearchProps) {
   const [path, name] = 'log' in source ? ['/v1/log/records', source.log] : ['/v1/records', source.topic]
   const query = Object.fromEntries(fields.map((name) => [name, place.value.query.get(name) ?? ''])) as Query
   const asked = JSON.stringify([source, query])

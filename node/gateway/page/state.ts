@@ -1,12 +1,15 @@
 /** Polls the API of the peer. Each path is polled only while a view that needs its data is open. */
 import { type Signal, signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import type { ExchangeSummary, GroupSummary, PeerStatus, QueueSummary } from '../../base/types.ts'
+import type { ClusterInventory, ExchangeSummary, GroupSummary, PeerStatus, QueueSummary } from '../../base/types.ts'
 import type { LogsJson } from '../http/api/page.ts'
 import { ApiError, get } from './api.ts'
+import { isAdministrator, seesCluster } from './me.ts'
 
 /** The error of the last poll, if that poll failed. */
 export const trouble = signal<ApiError | undefined>(undefined)
+/** Whether the peer has refused the session's token. */
+export const hasEnded = signal(false)
 /** The message about the result of the last action. */
 export const notice = signal('')
 const noticeMs = 20_000
@@ -61,12 +64,22 @@ export function refresh(): void {
 }
 
 export const useStatus = () => usePolled<PeerStatus>('/v1/status')
+export const useInventory = () => usePolled<ClusterInventory>('/v1/inventory', 4_000)
 export const useQueues = () => usePolled<QueueSummary[]>('/v1/queues')
-export const useGroups = () => usePolled<GroupSummary[]>('/v1/groups')
+/** The lists of all queues and groups are cut off at a limit, so a view of one object must ask by name. */
+export const useQueue = (name: string) => usePolled<QueueSummary[]>(`/v1/queues?${new URLSearchParams({ name })}`)
+export const useGroups = (topic?: string) =>
+  usePolled<GroupSummary[]>(topic === undefined ? '/v1/groups' : `/v1/groups?${new URLSearchParams({ topic })}`)
 export const useExchanges = () => usePolled<ExchangeSummary[]>('/v1/exchanges')
 export const useLogs = () => usePolled<LogsJson>('/v1/logs/status', 4_000)
 
 type Merge = ((now: unknown, before: unknown) => unknown) | undefined
+
+/** Views share their parts, so a view can contain a part that this user may not see. That part then has no data. */
+function mayAsk(path: string): boolean {
+  if (path === '/v1/users') return isAdministrator()
+  return seesCluster() || !/^\/v1\/(peers|mesh|health|history\?of=(total|peer)$)/.test(path)
+}
 
 function pollOf(path: string, merge: Merge): Poll {
   const known = polls.get(path)
@@ -76,13 +89,14 @@ function pollOf(path: string, merge: Merge): Poll {
     users: 0,
     isAsking: false,
     async ask() {
-      if (poll.isAsking || document.hidden) return
+      if (poll.isAsking || document.hidden || !mayAsk(path)) return
       poll.isAsking = true
       try {
         const now = await get<unknown>(path)
         poll.answer.value = merge === undefined ? now : merge(now, poll.answer.value)
         trouble.value = undefined
       } catch (error) {
+        if (error instanceof ApiError && error.status === 401) hasEnded.value = true
         trouble.value =
           error instanceof ApiError ? error : new ApiError(0, { code: 'ApiFailed', message: String(error), data: {} })
       } finally {

@@ -20,7 +20,7 @@ interface TableProps<T> {
   label: string
   rows: readonly T[]
   keyOf(row: T): string | number
-  columns: Column<T>[]
+  columns: Column<NoInfer<T>>[]
   /**
    * Marks the main table of a view. The user can sort this table, and its sort order and search text are kept in the
    * URL.

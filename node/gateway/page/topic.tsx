@@ -8,7 +8,7 @@ import { Ask } from './forms.tsx'
 import { GroupTable, NewGroup, topicGroupRow } from './groups.tsx'
 import { commaList, Empty, Fact, Loading, Named, NamedTitle, Peer, Tabs } from './parts.tsx'
 import { Search } from './search.tsx'
-import { useGroups, usePolled, useQueues } from './state.ts'
+import { useGroups, usePolled, useQueue } from './state.ts'
 import { Table } from './table.tsx'
 import { bytes, count, rate } from './text.ts'
 import { Delete, Settings } from './topic-settings.tsx'
@@ -19,7 +19,7 @@ export function Topic({ name }: { name: string }) {
   const topics = useTopics()
   const topic = topics?.find((each) => each.name === name)
   const isStored = topic !== undefined && topic.held === 'carry'
-  const isQueue = useQueues()?.some((each) => each.name === name)
+  const isQueue = useQueue(name)?.some((each) => each.name === name)
   const history = useHistory(`topic/${name}`)
   return (
     <>
@@ -79,7 +79,7 @@ function Replicas({ name }: { name: string }) {
 }
 
 function Readers({ name }: { name: string }) {
-  const groups = useGroups()?.filter((group) => group.topic === name)
+  const groups = useGroups(name)
   const subscriptions = usePolled<SubscriptionSummary[]>(`/v1/subscriptions?topic=${encodeURIComponent(name)}`, 5_000)
   if (groups === undefined || subscriptions === undefined) return <Loading />
   const remove = async (subscription: string) => {

@@ -4,7 +4,7 @@ import { post } from './api.ts'
 import { Compose, type Content, confirmedBy } from './compose.tsx'
 import { Ask, NameField, newNameIn, textIn } from './forms.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
-import { useGroups, useLogs, usePolled, useQueues } from './state.ts'
+import { useGroups, useInventory, useLogs, usePolled } from './state.ts'
 import { searchText } from './stored-name.ts'
 import { type Column, Table } from './table.tsx'
 import { bytes, count, many, rate } from './text.ts'
@@ -33,11 +33,11 @@ function withRates(now: TopicRow[], before: TopicRow[] = []): TopicRow[] {
  * reads is never included.
  */
 function useQueueTopics(): Set<string> | undefined {
-  const [queues, groups, logs] = [useQueues(), useGroups(), useLogs()]
+  const [queues, groups, logs] = [useInventory()?.queues, useGroups(), useLogs()]
   if (queues === undefined || groups === undefined) return undefined
   const names = new Set([
-    ...queues.map(({ name }) => name),
-    ...[...queues, ...groups].map(({ settings }) => settings.deadLetter),
+    ...queues.flatMap(({ storedName, deadLetterQueue = storedName }) => [storedName, deadLetterQueue]),
+    ...groups.map(({ settings }) => settings.deadLetter),
     ...(logs?.groups ?? []).map(({ log }) => `${log}.dead`),
   ])
   for (const { topic } of groups) names.delete(topic)

@@ -6,7 +6,7 @@ import { Ask, textIn } from './forms.tsx'
 import { useNamespaces } from './namespaces.tsx'
 import { Empty, Fact, Loading, Title } from './parts.tsx'
 import { type Grant, PermissionFields, Permissions, setPermissions } from './permissions.tsx'
-import { loginOf, SqsCheck, useUsers } from './users.tsx'
+import { loginOf, roleOf, SqsCheck, useUsers } from './users.tsx'
 
 export function User({ name }: { name: string }) {
   const users = useUsers()
@@ -28,7 +28,7 @@ export function User({ name }: { name: string }) {
         <>
           <dl>
             <Fact name="Logs in with">{loginOf(user)}</Fact>
-            <Fact name="Administrator">{user.administrator ? 'yes' : 'no'}</Fact>
+            <Fact name="Role">{roleOf(user)}</Fact>
           </dl>
           <h2>Permissions</h2>
           {user.rights.length === 0 && <Empty>This user has no permissions, and so cannot use any namespace.</Empty>}
@@ -84,7 +84,7 @@ function Administrator({ name, administrator }: UserSummary) {
   }
   return (
     <Ask label={`${verb}…`} title={`${verb}: ${name}`} verb={verb} isDanger act={change}>
-      <p>An administrator may use the RabbitMQ management API, and can manage all namespaces and users through it.</p>
+      <p>An administrator manages all namespaces and users, here and through the admin APIs.</p>
     </Ask>
   )
 }

@@ -16,9 +16,7 @@ export function Users() {
       <Title text="Users">
         <Create existing={users} />
       </Title>
-      <p class="soft">
-        The clients of all protocols log in as these users. Permissions do not restrict peers or this console.
-      </p>
+      <p class="soft">The clients of all protocols, and of this console, log in as these users.</p>
       {users === undefined && <Loading />}
       {users?.length === 0 && <Empty>There are no users yet.</Empty>}
       {users !== undefined && users.length > 0 && (
@@ -31,7 +29,7 @@ export function Users() {
           columns={[
             { head: 'User', by: ({ name }) => name, cell: ({ name }) => <a href={linkTo('users', name)}>{name}</a> },
             { head: 'Logs in with', by: loginOf },
-            { head: 'Administrator', by: ({ administrator }) => (administrator ? 'yes' : 'no') },
+            { head: 'Role', by: roleOf },
             {
               head: 'Has permissions in',
               cell: ({ rights }) =>
@@ -50,6 +48,10 @@ export function Users() {
   )
 }
 
+export function roleOf({ administrator, readOnly }: UserSummary): string {
+  return administrator ? 'administrator' : readOnly ? 'read-only' : 'none'
+}
+
 export function loginOf({ hasPassword, sqs }: UserSummary): string {
   return hasPassword ? `a password (${sqs ? 'AMQP and SQS' : 'AMQP'})` : 'a client certificate (AMQP)'
 }
@@ -66,7 +68,8 @@ function Create({ existing }: { existing: UserSummary[] | undefined }) {
   const create = async (form: FormData) => {
     const name = newNameIn(form, existing)
     const password = textIn(form, 'password') || undefined
-    await post('/v1/users/add', { name, password, administrator: form.has('administrator'), sqs: form.has('sqs') })
+    const role = { administrator: form.has('administrator'), readOnly: form.has('readOnly') }
+    await post('/v1/users/add', { name, password, ...role, sqs: form.has('sqs') })
     goTo('users', name)
     return `The user ${name} was created, without permissions.`
   }
@@ -85,7 +88,8 @@ function Create({ existing }: { existing: UserSummary[] | undefined }) {
         <input name="password" type="password" autocomplete="new-password" />
       </label>
       <SqsCheck />
-      <Check name="administrator">Administrator: may use the RabbitMQ management API</Check>
+      <Check name="administrator">Administrator: manages all namespaces and users</Check>
+      <Check name="readOnly">Read-only: sees the state of the cluster, but no messages</Check>
     </Ask>
   )
 }

@@ -1,6 +1,7 @@
 /** One request to the admin API, and the checks that its routes share. */
 
 import { ZodError, z } from 'zod'
+import { isError } from '../../base/errors.ts'
 import type { Peer } from '../../base/types.ts'
 import { SharingRefused } from '../../broker/log-groups.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
@@ -89,6 +90,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
 
 export function httpErrorOf(error: unknown): { readonly status: number; readonly message: string } {
   if (error instanceof HttpError) return error
+  if (isError(error, 'ApiFailed') && error.data.status === 429) return new HttpError(429, error.message)
   if (error instanceof ZodError) return new HttpError(412, z.prettifyError(error))
   if (error instanceof SyntaxError || error instanceof URIError) return new HttpError(400, error.message)
   if (error instanceof SharingRefused && error.refusal === 'in-use')

@@ -7,14 +7,16 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
+import { isReadOnly } from '../../broker/accounts.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
+import { reportChange } from '../http/changes.ts'
 import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import type { Login } from '../kit/login.ts'
 import { certifiedNameOf } from '../kit/stream.ts'
 import { messageBytesMaxOf } from '../pulsar/session.ts'
 import { Served } from '../served.ts'
-import { BinaryResponse, decodeName, httpErrorOf, parseQuery, refuse } from './call.ts'
+import { BinaryResponse, type Call, decodeName, httpErrorOf, parseQuery, refuse } from './call.ts'
 import { clusterRoutes } from './cluster.ts'
 import { messageRoutes } from './messages.ts'
 import { namespaceRoutes } from './namespaces.ts'
@@ -64,7 +66,7 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
   const access = await Access.openWithTls("Pulsar's admin API", { ...options, listen }, broker)
   const served = new Served(broker, 'pulsar-admin')
   const answer = async (request: IncomingMessage) => {
-    const login = await loginOf(access, request)
+    const own = await loginOf(access, request)
     const base = `http://${request.headers.host}`
     const url = URL.parse(request.url ?? '', base) ?? refuse(400, 'The URL is not valid')
     const [, api, path = ''] = /^\/(admin|lookup)\/v2\/(.*?)\/?$/.exec(url.pathname) ?? []
@@ -74,14 +76,20 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
     const route =
       routes.find(({ pattern }) => fits(pattern)) ??
       refuse(501, `Grapevine does not support ${request.method} ${url.pathname.slice(0, 300)}`)
-    served.connectionOf(request, access.isOpen ? undefined : login.user.name).did(route.key)
+    served.connectionOf(request, access.isOpen ? undefined : own.user.name).did(route.key)
     const names = words
       .filter((_, at) => route.pattern[at] === '*')
       .map((word = '', at) => decodeName(word, at === 2 && !path.startsWith('namespaces/')))
     const bytesMax = path.startsWith('schemas/') ? 2 * limits.schemaBytesMax : limits.registryEntryBytesMax
     const asked = { names, host: url.hostname, body: await bodyOf(request, bytesMax) }
     const options = parseQuery(queryParameters, url.searchParams, broker, 412)
-    return route.handle({ ...asked, options, peer, broker, login, isOpen: access.isOpen, listener: access.name })
+    const login = isReadOnly(own.user) ? viewerOf(own, route.key, options) : own
+    const { isOpen, name: listener } = access
+    const answered = await route.handle({ ...asked, options, peer, broker, login, isOpen, listener })
+    const action = `${request.method} ${url.pathname}`
+    if (request.method !== 'GET' && !isOpen)
+      reportChange(broker, request, { protocol: 'pulsar-admin', user: login.user.name, action })
+    return answered
   }
   const onRequest = (request: IncomingMessage, response: ServerResponse) => {
     answer(request)
@@ -105,6 +113,13 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
   })
 }
 
+/** A read-only user gets an administrator's answers, except from routes that change something or return messages. */
+function viewerOf(login: Login, route: string, { checkAllowAutoCreation }: Call['options']): Login {
+  const mayCreate = checkAllowAutoCreation === true || route.startsWith('GET lookup/')
+  if (!route.startsWith('GET ') || mayCreate || route in messageRoutes) refuse(401, 'The user is read-only')
+  return { ...login, isAdministrator: true }
+}
+
 async function loginOf(access: Access, { headers, socket }: IncomingMessage): Promise<Login> {
   const { origin, host, authorization } = headers
   // Check the origin even with a password, because a browser sends a remembered password for other sites too.
@@ -113,7 +128,7 @@ async function loginOf(access: Access, { headers, socket }: IncomingMessage): Pr
   if (refusal !== undefined) refuse(refusal.status, refusal.message)
   const [name, address] = [authorization ? undefined : certifiedNameOf(socket), socket.remoteAddress ?? '']
   const login = await (name === undefined
-    ? access.logins.logInWithHeader(authorization, address)
+    ? access.logInWithHeader(authorization, address)
     : access.logins.logIn({ name, password: undefined }, address))
   return login ?? refuse(401, 'Authentication required')
 }

@@ -73,9 +73,6 @@ export class Connection implements Conversation {
     this.#open?.handles.onRoom()
   }
 
-  /** Pulsar's protocol cannot tell a client that it is blocked. */
-  onBlocked(): void {}
-
   /** The client connects again, and then gets the error if its login is no longer valid. */
   onForced(): void {
     this.#end()

@@ -86,8 +86,9 @@ export function terminatedAt({ log, index }: Topic): number | undefined {
 export async function requireWritable({ name, scope, log, partition }: Topic): Promise<void> {
   const { terminatedAt, backlog } = inherit(log.settings, scope.logs.defaults)
   if (terminatedAt !== undefined) fail('TopicTerminatedError', 'Topic was already terminated')
-  if (backlog === undefined) return
-  const { blockage } = await partition.sizes()
+  if (backlog === undefined && !scope.logs.mayLackDisks) return
+  const { blockage, lacksDisks } = await partition.sizes()
+  if (lacksDisks) fail('ProducerBlockedQuotaExceededError', `The peers that store ${name.full} are low on disk`)
   if (blockage === undefined) return
   const code = blockage === 'hold' ? 'ProducerBlockedQuotaExceededError' : 'ProducerBlockedQuotaExceededException'
   fail(code, `Cannot create producer on topic with backlog quota exceeded: ${name.full}`)

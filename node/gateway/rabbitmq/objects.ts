@@ -1,5 +1,5 @@
 /** Describes vhosts, exchanges, queues and bindings in the format of RabbitMQ's management API. */
-import type { Peer, QueueSummary } from '../../base/types.ts'
+import type { InventoryQueue, Peer } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -57,19 +57,16 @@ export class Objects {
   }
 
   async queues(vhost?: string) {
-    const { peer, broker } = this.#parts
-    const [all, temporary] = await Promise.all([peer.queues(), broker.inventory.list('temporaryQueues')])
-    const summaries = new Map<string | undefined, QueueSummary>(all.map((each) => [each.name, each]))
-    const elsewhere = all.some(({ ready }) => ready === undefined) ? await broker.inventory.list('storedQueues') : []
-    const readyElsewhere = new Map<string | undefined, number>(elsewhere.map(({ name, ready }) => [name, ready]))
+    const { inventory } = this.#parts.broker
+    const [all, temporary] = await Promise.all([inventory.merged.queues(), inventory.list('temporaryQueues')])
+    const counts = new Map<string | undefined, InventoryQueue>(all.map((each) => [each.storedName, each]))
+    const { isPartial } = inventory
     const durable = await this.#inEach(vhost, async (scope) => {
       const described = []
       for (const queue of await durableQueuesIn(scope)) {
-        const stored = storedNameOf(scope.namespace, queue.name)
-        const { ready = readyElsewhere.get(stored), inFlight, members = [] } = summaries.get(stored) ?? {}
-        // If the queue's group has no members, the queue has no consumers. Otherwise, ask the queue for its consumer
-        // count. The number of members is no substitute, because a peer may join the group only to expire messages.
-        const consumers = members.length === 0 ? 0 : await queue.consumers()
+        const { ready, inFlight, consumers: seen = [] } = counts.get(storedNameOf(scope.namespace, queue.name)) ?? {}
+        // A client that polls is no consumer in RabbitMQ.
+        const consumers = isPartial ? await queue.consumers() : seen.filter(({ protocol }) => protocol !== 'SQS').length
         described.push(describeQueue(scope, queue.name, settingsOf(queue), { ready, inFlight, consumers }))
       }
       return described

@@ -13,9 +13,10 @@ const usualMetadata = { description: '', tags: [], default_queue_type: 'classic'
 export type Setting = { [Kind in ParameterKind]: [kind: Kind, names: string[], value: Parameter<Kind>] }[ParameterKind]
 
 /** The account alone says whether a user is an administrator, because other interfaces change that too. */
-export function tagsOf({ parameters }: Broker, user: string, isAdministrator: boolean): string[] {
+export function tagsOf({ parameters, users }: Broker, user: string, isAdministrator: boolean): string[] {
   const others = parameters.get('userTags', user)?.filter((tag) => tag !== 'administrator') ?? []
-  return isAdministrator ? ['administrator', ...others] : others
+  if (isAdministrator) return ['administrator', ...others]
+  return users.accounts.find(user)?.isReadOnly ? ['monitoring'] : others
 }
 
 export function usersOf(broker: Broker) {

@@ -18,6 +18,8 @@ const totals = new Set(['GET /overview', 'GET /vhosts'])
 export interface Caller {
   readonly user: User
   readonly tags: readonly string[]
+  /** A read-only user has the tag `monitoring`, and also sees the objects of all vhosts. */
+  readonly isReadOnly?: boolean
 }
 
 export interface Asked {
@@ -52,10 +54,13 @@ export function routerOf(app: FastifyInstance, peer: Peer): Router {
         handler: async (request, reply) => {
           const { params, body, query, caller } = request as Pick<Asked, 'params' | 'body' | 'query' | 'caller'>
           if (!hasRole(caller, role)) throw new AmqpError('ACCESS_REFUSED', `Not ${role} user`)
+          if (caller.isReadOnly && method !== 'GET') throw new AmqpError('ACCESS_REFUSED', 'The user is read-only')
           const problem = queryParameters.problemIn(query, broker.unmet)
           if (problem !== undefined) throw badRequest(`the parameter ${problem.name} is invalid`)
           // Changes need the user's own permissions, even for an administrator.
-          const seesAll = method === 'GET' && hasRole(caller, totals.has(route) ? 'monitoring' : 'administrator')
+          const seesAll =
+            method === 'GET' &&
+            (caller.isReadOnly || hasRole(caller, totals.has(route) ? 'monitoring' : 'administrator'))
           const user = seesAll ? anybody : caller.user
           const objects = new Objects({ peer, broker, user })
           const answer = await act({ params, query, body, reply, caller, objects, peer, broker })

@@ -8,8 +8,9 @@ import { createServer as createSecureServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { fastify } from 'fastify'
 import { ZodError, z } from 'zod'
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { isReadOnly } from '../../broker/accounts.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { Access } from '../access.ts'
 import { AmqpError, amqpErrorOf } from '../amqp091/errors.ts'
@@ -17,6 +18,7 @@ import { loginRefusal } from '../amqp091/login.ts'
 import { adoptQueues } from '../amqp091/queues.ts'
 import type { AmqpOptions, AmqpServer } from '../amqp091/server.ts'
 import { type Broker, brokerOf } from '../contract.ts'
+import { reportChange } from '../http/changes.ts'
 import { withoutSchemas } from '../http/route.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
@@ -73,6 +75,11 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
       .connectionOf(raw, access.isOpen ? undefined : request.caller.user.name)
       .did(`${method} ${routeOptions.url ?? ''}`)
   })
+  app.addHook('onSend', async ({ raw, method, url, caller }, { statusCode }) => {
+    const isRoutine = method === 'GET' || method === 'HEAD' || (method === 'POST' && url.endsWith('/publish'))
+    if (isRoutine || statusCode >= 400 || caller.user === anybody) return
+    reportChange(broker, raw, { protocol: 'rabbitmq-api', user: caller.user.name, action: `${method} ${url}` })
+  })
   app.setErrorHandler(async (error, _request, reply) => {
     const { status, ...failure } = failureOf(error)
     if (status === 401) reply.header('www-authenticate', 'Basic realm="Grapevine"')
@@ -121,9 +128,13 @@ async function callerOf(access: Access, broker: Broker, { headers, socket }: Inc
   const [, name = '', password = ''] =
     /^([^:]*):(.*)$/s.exec(Buffer.from(authorization.replace(/^Basic /i, ''), 'base64').toString()) ?? []
   const address = socket.remoteAddress ?? ''
-  const login = await access.logins.logIn({ name, password }, address)
+  const login = await access.loginLimit.attempt(address, name, () => access.logins.logIn({ name, password }, address))
   if (login === undefined) throw loginRefusal('PLAIN')
-  const caller = { user: login.user, tags: tagsOf(broker, name, login.isAdministrator) }
+  const caller = {
+    user: login.user,
+    tags: tagsOf(broker, name, login.isAdministrator),
+    isReadOnly: isReadOnly(login.user),
+  }
   if (hasRole(caller, 'management')) return caller
   access.logins.reportRefusal(name, address, 'the user is not an administrator')
   throw new AmqpError('ACCESS_REFUSED', 'Not administrator user')
@@ -140,6 +151,8 @@ function jsonIn(body: string): unknown {
 
 function failureOf(error: unknown): { status: number; error: string; reason: string } {
   if (error instanceof ZodError) return { status: 400, error: 'bad_request', reason: z.prettifyError(error) }
+  if (isError(error, 'ApiFailed') && error.data.status === 429)
+    return { status: 429, error: 'too_many_requests', reason: error.message }
   const { statusCode } = error as { statusCode?: number }
   const { code, message: reason } = amqpErrorOf(error)
   if (code === 'NOT_FOUND') return { status: 404, error: 'Object Not Found', reason }

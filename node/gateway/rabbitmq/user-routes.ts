@@ -48,6 +48,7 @@ async function putUser({ broker: { users, parameters }, params: { user: name }, 
     if (password) await users.setPassword(name, password)
     else if ('password_hash' in Object(body)) await users.setPasswordHash(name, hash)
     await users.setAdministrator(name, administrator)
+    if (tags.join() !== 'monitoring') await users.setReadOnly(name, false)
   }
   await parameters.set('userTags', [name], tags)
 }

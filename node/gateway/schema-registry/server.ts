@@ -77,7 +77,7 @@ async function userOf(access: Access, { headers, socket }: IncomingMessage): Pro
   // A browser that remembers the password also sends it with requests that other sites trigger.
   if (headers.origin !== undefined) fail(403, 'requests from web pages are refused')
   const login =
-    headers.authorization && (await access.logins.logInWithHeader(headers.authorization, socket.remoteAddress ?? ''))
+    headers.authorization && (await access.logInWithHeader(headers.authorization, socket.remoteAddress ?? ''))
   return login ? login.user : fail(401, 'Unauthorized')
 }
 
@@ -89,6 +89,7 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
 function codeOf(error: unknown): number {
   if (error instanceof RegistryError) return error.code
   if (error instanceof BrokerError) return 40301
+  if (isError(error, 'ApiFailed') && error.data.status === 429) return 429
   if (error instanceof SyntaxError || error instanceof URIError) return 400
   if (isError(error, 'IncompatibleSchema')) return 409
   if (isError(error, 'InvalidOption') && error.data.option === 'subject') return 42208

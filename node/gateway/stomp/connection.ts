@@ -75,8 +75,6 @@ export class Connection implements Conversation, Output {
     this.#jms?.resume()
   }
 
-  onBlocked(): void {}
-
   onForced(reason: string): void {
     this.isOpen = this.#isExecuting = false
     this.#replies.writeError(reason)

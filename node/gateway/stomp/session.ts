@@ -69,7 +69,8 @@ export class Session {
     const { client, jms, replies } = this.#parts
     const destination = this.#names.destinationOf(required(frame, 'destination'))
     const message = messageOf(frame, this.#names, client.clock.now())
-    replies.answer(frame, (this.#transactionOf(frame) ?? jms).send(destination, message))
+    const options = { isAwaited: frame.headers.has('receipt') }
+    replies.answer(frame, (this.#transactionOf(frame) ?? jms).send(destination, message, options))
   }
 
   async #subscribe(frame: Frame): Promise<void> {

@@ -8,7 +8,7 @@ import { waitAtMost } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
-import { expecting, operatingErrors } from '../../base/tasks.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type {
   ConsumeOptions,
   Group,
@@ -27,6 +27,7 @@ import type { Deletion } from '../../cluster/registry/topics.ts'
 import { everyPaced } from '../../storage/feed/paced.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
+import { BacklogCounts } from './backlog-count.ts'
 import { QueueCleanup } from './cleanup/queue-cleanup.ts'
 import { controlOf, controlPrefix, placeOf } from './control-topic.ts'
 import { Consumer } from './delivery/consumer.ts'
@@ -50,6 +51,7 @@ const idleSweeps = 15
 
 export class Groups {
   readonly newLoadBudget: () => LoadBudget
+  readonly backlogs: BacklogCounts
   readonly #parts: MemberParts
   readonly #members = new Map<TopicName, Member>()
   readonly #overviews: Overviews
@@ -67,6 +69,7 @@ export class Groups {
     const { newLoadBudget } = this
     this.#parts = { ...parts, rivals: new Rivals(parts), admission: new Admission(parts.clock), newLoadBudget }
     this.#overviews = new Overviews(this.#parts, (control) => this.#members.get(control))
+    this.backlogs = new BacklogCounts(this.#parts, this.#overviews)
     const { presence, sync, pulses } = parts
     this.#offs = [
       sync.onHolder((topic) => this.#members.get(topic)?.wakeUp()),
@@ -143,6 +146,11 @@ export class Groups {
     return found.filter((summary) => summary !== undefined)
   }
 
+  /** Returns the groups that are open on this peer. */
+  places(): OverviewPlace[] {
+    return [...this.#members.values()].flatMap(({ options, isOpen }) => (isOpen ? options : []))
+  }
+
   /** Whether this peer already stores the control topic. If so, the group can be inspected without fetching data. */
   isKept(control: TopicName): boolean {
     return this.#overviews.isKept(control)
@@ -199,16 +207,12 @@ export class Groups {
     return members.map((member) => member.standing(place))
   }
 
-  /**
-   * Returns the status of each group that is open on this peer. The internal groups of queues and responders are left
-   * out.
-   */
-  async joined(): Promise<GroupStatus[]> {
+  /** Counts this peer's slots in each open group. The internal groups of queues and responders are left out. */
+  slots(): { topic: TopicName; group: string; held: number }[] {
     const open = [...this.#members.values()].filter(
       ({ options, isOpen }) => isOpen && options.attributesOf === undefined,
     )
-    const found = await Promise.all(open.map((member) => member.status().catch(expecting(...operatingErrors))))
-    return found.filter((status) => status !== undefined)
+    return open.map(({ options: { topic, group }, slotsHeld }) => ({ topic, group, held: slotsHeld }))
   }
 
   get isDraining(): boolean {
@@ -276,12 +280,14 @@ export class Groups {
   /** Compacts every large control topic on this peer, including those of groups in which the peer is not a member. */
   #compactControlLogs(): void {
     const { placement, clock } = this.#parts
+    // On a full disk, the control topics live on the reserve.
+    const maxBytes = this.#parts.isAnyLowOnDisk?.() ? limits.groupNoticeSegmentBytes : limits.groupNoticeBytes
     for (const [topic, { log }] of placement.held()) {
-      if (log.bytes <= limits.groupNoticeBytes || passingKindOf(topic) !== controlPrefix) continue
+      if (log.bytes <= maxBytes || passingKindOf(topic) !== controlPrefix) continue
       const onLost = () => this.#onMessagesLost(topic)
       const compaction = this.#compactions.get(log) ?? new ControlLogCompaction(log, clock, { onLost })
       this.#compactions.set(log, compaction)
-      clock.tasks.run('compact a control topic', compaction.run(), operatingErrors)
+      clock.tasks.run('compact a control topic', compaction.run(maxBytes), operatingErrors)
     }
   }
 }
@@ -335,7 +341,7 @@ class PublicGroup<T> implements Group<T> {
     return this.#parts.dead(this.#member).browse(this.#codec, options) as Promise<Message<T>[]>
   }
 
-  redrive(options: { max?: number } = {}): Promise<number> {
+  redrive(options: { max?: number; ids?: readonly string[] | undefined } = {}): Promise<number> {
     return this.#parts.dead(this.#member).redrive(options)
   }
 

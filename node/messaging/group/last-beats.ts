@@ -14,6 +14,7 @@ export interface LastBeat {
    * for as long as its peer keeps running. The value is a random number that changes when that peer restarts.
    */
   readonly rests: number | undefined
+  readonly serves: boolean
   /** The number of slots that the member held. */
   readonly slots: number
   readonly inFlight: number
@@ -28,9 +29,17 @@ export class LastBeats {
   }
 
   /** Stores the heartbeat unless a newer one is known, because heartbeats may be read out of order. */
-  onBeat(by: PeerId, { leaving, rests, held, counts: [inFlight, delayed] = [0, 0] }: Beat, time: number): void {
+  onBeat(
+    by: PeerId,
+    { leaving, rests, serves = false, held, counts: [inFlight, delayed] = [0, 0] }: Beat,
+    time: number,
+  ): void {
     if (time < (this.#known.get(by)?.time ?? 0)) return
-    this.#known.set(by, { time, isLeaving: leaving, rests, slots: held.length, inFlight, delayed })
+    this.#known.set(by, { time, isLeaving: leaving, rests, serves, slots: held.length, inFlight, delayed })
+  }
+
+  isServing(peer: PeerId): boolean {
+    return this.#known.get(peer)?.serves === true
   }
 
   forget(isGone: (peer: PeerId) => boolean): void {

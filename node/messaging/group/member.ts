@@ -39,7 +39,7 @@ const tidyMs = 30_000
 
 export interface DeadLetters {
   browse(codec: Codec, options: { max?: number }): Promise<Message<unknown>[]>
-  redrive(options: { max?: number }): Promise<number>
+  redrive(options: { max?: number; ids?: readonly string[] | undefined }): Promise<number>
 }
 
 export interface RecordPlace {
@@ -250,6 +250,11 @@ export class Member {
     return { group, slot, ...(holder && { holder }), attempts: progress.attempts(slot, feed, index), done }
   }
 
+  /** See `TopicsOptions.awaitsMember`. */
+  get isHeldBack(): boolean {
+    return this.#core.parts.topics.awaitsMember
+  }
+
   /** Resolves when this peer has fetched all records that its friends have. Rejects with `ReadTimeout`. */
   fetchRecords(): Promise<void> {
     return this.#core.parts.topics.catchUp(this.options.topic)
@@ -309,6 +314,11 @@ export class Member {
     await this.open()
     if (!this.hasMembers) await this.#syncWithFriends()
     return this.hasMembers
+  }
+
+  get slotsHeld(): number {
+    const { roster, parts } = this.#core
+    return roster.terms().filter((_, slot) => roster.holderOf(slot) === parts.me).length
   }
 
   get hasMembers(): boolean {

@@ -229,7 +229,7 @@ class Followed implements Observed {
   }
 }
 
-function membersOf(
+export function membersOf(
   beats: LastBeats,
   { leaseMs }: GroupSettings,
   { clock, topics, pulses }: Pick<MemberParts, 'clock' | 'topics' | 'pulses'>,

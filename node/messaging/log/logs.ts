@@ -12,7 +12,7 @@
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
-import { diskErrors, operatingErrors } from '../../base/tasks.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { CodecName, LogOptions, LogStatus, LogSummary, PeerId, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
@@ -52,10 +52,13 @@ import { Naming } from './catalog/naming.ts'
 import { isMajority } from './consensus/majority.ts'
 import { Recovery } from './consensus/recovery.ts'
 import { peerOf, type ReplicaId, replicaIdOf } from './consensus/replica-id.ts'
-import { folderIdOf, savedPartitions } from './consensus/replica-state.ts'
+import { folderIdOf } from './consensus/replica-state.ts'
 import { Coordination } from './coordination/coordination.ts'
 import { GroupEvents } from './group/events.ts'
 import type { LogMember } from './group/member.ts'
+import { Placements } from './placement/placements.ts'
+import { Rebalancer } from './placement/rebalancer.ts'
+import { Shedding } from './placement/shedding.ts'
 import { LogQueues } from './queue/log-queues.ts'
 import type { Append, OnOutcomes } from './replica/lead.ts'
 import type { Partition } from './replica/partition.ts'
@@ -142,6 +145,9 @@ export class Logs {
   readonly sharing: Sharing
   readonly queues: LogQueues
   readonly copies: Copies
+  readonly placements: Placements
+  readonly rebalancer: Rebalancer
+  readonly #shedding: Shedding
   /** The start time of this process. */
   readonly run: number
   readonly bindings: LogBindings
@@ -181,6 +187,9 @@ export class Logs {
     this.run = Math.floor(clock.now())
     this.queues = new LogQueues(this, options)
     this.copies = new Copies(this, options.members)
+    this.placements = new Placements(options)
+    this.rebalancer = new Rebalancer(this, options)
+    this.#shedding = new Shedding(this, options)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
     this.registers = new RegisterService(this)
   }
@@ -201,10 +210,8 @@ export class Logs {
       onReachable: (replica) => this.#onReachable(replica),
       onMisbehaved,
     })
-    for await (const topic of savedPartitions(store.state))
-      if (this.entries.ofTopic(topic) !== undefined)
-        this.clock.tasks.run('open a replica', this.replicas.open(topic), operatingErrors)
-    for (const entry of this.entries.all()) this.#creation.openIfFounder(entry)
+    await this.replicas.resume()
+    for (const entry of this.entries.all()) this.#onLog(entry)
     this.bindings.watch()
   }
 
@@ -304,6 +311,10 @@ export class Logs {
     return () => {
       if (listeners.delete(act) && listeners.size === 0) this.#listeners.delete(topic)
     }
+  }
+
+  isWatched(topic: TopicName): boolean {
+    return this.#listeners.has(topic)
   }
 
   isThere(replica: ReplicaId): boolean {
@@ -410,6 +421,10 @@ export class Logs {
     return this.registers.requests.ask(topic, request, timeoutMs)
   }
 
+  get mayLackDisks(): boolean {
+    return this.#options.members.isAnyLowOnDisk
+  }
+
   /** Makes all local group members hand over their partitions and leave their groups. */
   async drain(): Promise<void> {
     this.bindings.close()
@@ -433,10 +448,16 @@ export class Logs {
       this.#onDeleted(ref)
       return
     }
-    if (this.remotes !== undefined) this.#creation.openIfFounder(entry)
+    if (this.remotes !== undefined) this.#onLog(entry)
     // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
     // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
     for (const topic of this.#listeners.keys()) if (this.entries.ofTopic(topic)?.name === ref.name) this.changed(topic)
+  }
+
+  #onLog(entry: LogEntry): void {
+    // Even without a replica, an earlier release would take the queue for an empty classic queue.
+    if (entry.queue) this.clock.tasks.run('raise the format', this.#options.store.raiseFormat(), diskErrors)
+    this.#creation.openIfFounder(entry)
   }
 
   #onDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): void {
@@ -446,6 +467,7 @@ export class Logs {
     for (const { topic, appender } of this.appenders.values()) if (isOfLog(topic)) appender.close(error)
     this.calls.fail(isOfLog, error)
     this.blocks.forget(isOfLog)
+    this.replicas.forget(isOfLog)
     for (const topic of new Set(
       [...this.replicas.partitions.keys(), ...this.leaders.remoteViews.keys()].filter(isOfLog),
     )) {
@@ -489,6 +511,7 @@ export class Logs {
 
   #tick(): void {
     this.replicas.tick()
+    this.#shedding.tick()
     for (const [publisher, { topic, appender }] of this.appenders) {
       if (appender.pending === 0) this.appenders.delete(publisher)
       else appender.tick()

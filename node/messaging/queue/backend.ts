@@ -108,7 +108,7 @@ export interface LogCounts extends Counts, Pick<QueueSummary, 'members'> {
 export interface LogBackend extends QueueBackend {
   readonly feed: FeedId
   /** `since` is the time at which the queue got its log. */
-  readonly log: { readonly since: number }
+  readonly log: { readonly name: TopicName; readonly since: number }
   counts(timeoutMs?: number): Promise<LogCounts>
   countHeld(into: Map<object, number>): void
 }
@@ -118,8 +118,6 @@ export interface LogEngine {
   /** Returns undefined unless the queue is on a log. */
   open(name: TopicName): LogBackend | undefined
   opened(): Iterable<LogBackend>
-  /** Returns the queues that this peer leads. */
-  led(): TopicName[]
   create(name: TopicName, kind: { isFifo: boolean; wasClassic: boolean }): Promise<void>
 }
 

@@ -91,6 +91,11 @@ export class Catalog {
     return this.#options.firstSync.pending
   }
 
+  /** Whether the kind of the queue is decided. Sending to a queue leaves that to the first client that opens it. */
+  isSettled(queue: TopicName): boolean {
+    return this.isDeclared(queue) || this.#options.isOpened(queue)
+  }
+
   has(queue: TopicName): boolean {
     const { registry, isOpened } = this.#options
     if (this.isDeclared(queue) || registry.hasKind(queue, 'queue') || registry.entry(queue, optionsEntry)) return true

@@ -52,7 +52,14 @@ import type { RuleKeeping } from './rule-keeping.ts'
 import { noRules } from './rules.ts'
 import { changedRules, publicRulesOf } from './rules-change.ts'
 import type { QueueSeat } from './seats.ts'
-import { checkMax, checkReceipt, checkReceiveOptions, checkSendOptions } from './settings.ts'
+import {
+  checkIds,
+  checkMax,
+  checkReceipt,
+  checkReceiveOptions,
+  checkSendOptions,
+  type RedriveOptions,
+} from './settings.ts'
 
 export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'earlySends'> {
   name: TopicName
@@ -354,7 +361,7 @@ export class PublicQueue<T> implements Queue<T> {
     return this.#use((backend) => backend.purge(Boolean(options.keepInFlight)))
   }
 
-  async redrive(options: { max?: number; to?: string } = {}): Promise<number> {
+  async redrive(options: RedriveOptions & { to?: string } = {}): Promise<number> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
     const to = options.to === undefined ? this.name : parseTopic(options.to)
     const { name, topics, original } = this.#parts
@@ -366,7 +373,7 @@ export class PublicQueue<T> implements Queue<T> {
     const topic = topics.own<Uint8Array>(to, codecOf('bytes'))
     const target = { topic, group: queueGroup, headers: () => this.#parts.rules.intake.headersFor(to, {}) }
     const targetOf = (headers: Headers) => (isFrom({ name, group: queueGroup }, headers) ? target : undefined)
-    return redrive({ dead, targetOf, original }, max)
+    return redrive({ dead, targetOf, original }, max, checkIds(options))
   }
 
   /**

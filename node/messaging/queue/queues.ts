@@ -24,7 +24,7 @@ import { findRecord } from '../topic/find.ts'
 import type { Topics } from '../topic/topics.ts'
 import { rulesWith } from './asked-rules.ts'
 import type { LogBackend, LogEngine } from './backend.ts'
-import { ClassicQueue, countsOf, type OpenQueue, type QueueCounts, sharesOf } from './classic.ts'
+import { ClassicQueue, type OpenQueue, sharesOf } from './classic.ts'
 import type { EarlySends } from './early-sends.ts'
 import { Engines } from './engines.ts'
 import { attributesOf } from './headers.ts'
@@ -33,7 +33,7 @@ import { Receiver } from './receiver.ts'
 import { isFrom, type RedriveParts, redrive } from './redrive.ts'
 import { RuleKeeping, type RuleKeepingOptions } from './rule-keeping.ts'
 import { backoffMsOf, groupSettingsOf, noRules, type Rules } from './rules.ts'
-import { checkMax, checkQueueOptions, defaultSettingsOf } from './settings.ts'
+import { checkIds, checkMax, checkQueueOptions, defaultSettingsOf } from './settings.ts'
 
 export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   topics: Topics
@@ -168,19 +168,6 @@ export class Queues {
     })
   }
 
-  /** Returns the message counts of each queue that this peer has open or leads. Dead letters are not counted. */
-  async counts(): Promise<QueueCounts[]> {
-    const { logs } = this.engines
-    const open = [...this.#open].filter(([name, { member }]) => member.isOpen && !logs.has(name))
-    const led = logs.led().map(async (name) => {
-      const queue = logs.open(name)
-      return queue && { name, settings: queue.settings, ...(await queue.counts(limits.queueCountMs)) }
-    })
-    const all = [...open.map(([name, { member }]) => countsOf(name, member)), ...led]
-    const found = await Promise.all(all.map((counting) => counting.catch(expecting(...operatingErrors))))
-    return found.filter((counts) => counts !== undefined)
-  }
-
   /**
    * Returns how many unsettled records each client has. A client is identified by the `holder` object that it passed to
    * `receive`.
@@ -192,18 +179,34 @@ export class Queues {
     return held
   }
 
+  /** Like `held`, for each queue. */
+  *heldByQueue(): Generator<[TopicName, Map<object, number>]> {
+    const onLogs = Array.from(this.engines.logs.opened(), (queue) => [queue.log.name, queue] as const)
+    const classic = Array.from(this.#open, ([name, { receiver }]) => [name, receiver] as const)
+    for (const [name, queue] of [...classic, ...onLogs]) {
+      const held = new Map<object, number>()
+      queue.countHeld(held)
+      yield [name, held]
+    }
+  }
+
+  /** Returns the dead-letter queue that the queue's rules name, or the default. */
+  deadLetterOf(name: TopicName): string {
+    return this.#settingsByRules(name).deadLetter ?? defaultSettingsOf(name).deadLetter
+  }
+
   /**
    * Lists the queues in the cluster, including queues that were declared but never opened. `known` holds the names of
    * all topics that this peer knows about.
    */
-  async list(known: ReadonlySet<TopicName>): Promise<QueueSummary[]> {
+  async list(known: ReadonlySet<TopicName>, isWanted = (_name: string): boolean => true): Promise<QueueSummary[]> {
     const { groups } = this.#options
     const { logs } = this.engines
     const { opened = [], others = [] } = Object.groupBy(this.rules.catalog.names(), (name) =>
       known.has(controlOf(name, queueGroup)) || this.#open.has(name) || logs.has(name) ? 'opened' : 'others',
     )
     const declared = new Set([...this.rules.catalog.declared(), ...others].filter((name) => !this.rules.isOpened(name)))
-    const names = [...new Set([...opened, ...declared])].sort()
+    const names = [...new Set([...opened, ...declared])].filter(isWanted).sort()
     const deadOf = async (text: string) => {
       const name = parseTopic(text)
       if (logs.has(name)) return (await logs.open(name)?.counts(limits.queueCountMs))?.records
@@ -313,7 +316,7 @@ export class Queues {
         const dead = await this.#deadOf(member)
         const topic = topics.own<Uint8Array>(name, codecOf('bytes'))
         const targetOf = (headers: Headers) => (isFrom({ name, group }, headers) ? { topic, group } : undefined)
-        return redrive({ dead, targetOf, original: this.#original }, max)
+        return redrive({ dead, targetOf, original: this.#original }, max, checkIds(options))
       },
     }
   }

@@ -1,6 +1,6 @@
 /** Serves the `receive()` calls of a queue. See docs/architecture/delivery.md, "Queues and requests". */
 
-import { raceSignal, sleep } from '../../base/async.ts'
+import { raceSignal, sleep, waitAtMost } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
@@ -183,7 +183,12 @@ export class Receiver implements LocalConsumer {
    * within `waitMs`. Rejects if joining the group fails; see `Member.join` for the errors.
    */
   async ask({ max, runs, selector }: Wanted, waitMs: number, signal?: AbortSignal): Promise<ReceivedRecord[]> {
-    const { dispatcher, leftMs } = await raceSignal(this.#joinGroup(), signal)
+    const joining = raceSignal(this.#joinGroup(), signal)
+    const joined = await (this.#member.isHeldBack
+      ? waitAtMost(this.#clock, waitMs + limits.restoredAloneMs, joining)
+      : joining)
+    if (joined === undefined) return []
+    const { dispatcher, leftMs } = joined
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined
       const onAbort = () => call.end()

@@ -54,11 +54,13 @@ export interface Place {
 
 export type Letter = DeliveredRecord<Uint8Array>
 
-export async function redrive(parts: RedriveParts, max: number): Promise<number> {
+export async function redrive(parts: RedriveParts, asked: number, ids?: readonly string[]): Promise<number> {
   const { dead } = parts
+  const chosen = ids && new Set(ids)
+  const max = Math.min(asked, chosen?.size ?? asked)
   /**
-   * The dead letters of other queues. They stay in flight until the redrive ends, so that the loop below does not
-   * receive them again.
+   * The dead letters of other queues, and those that are not chosen. They stay in flight until the redrive ends, so
+   * that the loop below does not receive them again.
    */
   const foreign: Letter[] = []
   const lost: Letter[] = []
@@ -67,12 +69,14 @@ export async function redrive(parts: RedriveParts, max: number): Promise<number>
   await dead.backend.catchUp?.()
   try {
     while (moved < max && foreign.length < foreignMax && (await dead.backend.has(isOurs))) {
-      const letters = await dead.receive({ max: Math.min(redriveMax, max - moved), waitMs: redriveWaitMs })
+      const count = chosen === undefined ? Math.min(redriveMax, max - moved) : redriveMax
+      const letters = await dead.receive({ max: count, waitMs: redriveWaitMs })
       if (letters.length === 0) break
       const ours: Letter[] = []
       const sending: Promise<boolean>[] = []
       for (const letter of letters) {
-        const target = parts.targetOf(letter.headers)
+        const isChosen = chosen === undefined || (chosen.has(letter.id) && moved + ours.length < max)
+        const target = isChosen ? parts.targetOf(letter.headers) : undefined
         if (target === undefined) foreign.push(letter)
         else sending.push(resend(parts, letter, target))
         if (target !== undefined) ours.push(letter)

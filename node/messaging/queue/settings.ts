@@ -170,6 +170,19 @@ export function checkMax(
   throw invalidOption('max', `is ${shown(max)}: it takes a number from 0`)
 }
 
+export interface RedriveOptions {
+  max?: number
+  ids?: readonly string[] | undefined
+}
+
+/** Returns the ids of the dead letters that a redrive is limited to. */
+export function checkIds({ ids }: RedriveOptions): string[] | undefined {
+  if (ids === undefined) return undefined
+  if (Array.isArray(ids) && ids.length <= limits.redriveIdsMax && ids.every((id) => typeof id === 'string'))
+    return [...ids]
+  throw invalidOption('ids', `takes an array of up to ${limits.redriveIdsMax} ids of dead letters`)
+}
+
 export function checkReceipt(receipt: unknown): void {
   if (typeof receipt === 'string') return
   throw invalidOption('receipt', `is ${shown(receipt)}: it takes the receipt of a received record`)

@@ -90,6 +90,11 @@ export class Usage {
     options.calls.serve(usageCalls, (asked) => this.#answer(asked))
   }
 
+  /** Yields the number of consumers on this peer for each tracked queue. */
+  consumed(): Iterable<[TopicName, number]> {
+    return this.#uses.entries().map(([queue, { consumers }]) => [queue, consumers])
+  }
+
   consumersHere(queue: TopicName): number {
     return this.#uses.get(queue)?.consumers ?? 0
   }

@@ -58,6 +58,8 @@ export type Change =
     })
   | { type: 'delete'; subject: string; versions: readonly number[]; isPermanent: boolean }
   | { type: 'settings'; subject: string; settings: Settings }
+  /** Skips the ids that a forced recovery may have lost. `epoch` is that of the recovery. */
+  | { type: 'skip'; subject: ''; epoch: number; lastId: number }
 
 export class Catalog {
   /** The versions of each subject in ascending order, including the deleted ones. */
@@ -66,6 +68,8 @@ export class Catalog {
   readonly #byId = new Map<number, Version[]>()
   /** Ids are never used again, because old records may still name them. */
   lastId = 0
+  /** The latest recovery whose lost ids were skipped. */
+  skippedEpoch = 0
   versionCount = 0
   bytes = 0
 
@@ -132,6 +136,9 @@ export class Catalog {
       this.bytes += settingsBytesOf(change.settings) - settingsBytesOf(this.settings.get(subject))
       if (Object.keys(change.settings).length > 0) this.settings.set(subject, change.settings)
       else this.settings.delete(subject)
+    } else if (change.type === 'skip') {
+      this.skippedEpoch = change.epoch
+      this.lastId = Math.max(this.lastId, change.lastId)
     }
   }
 

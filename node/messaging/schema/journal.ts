@@ -37,6 +37,7 @@ interface Reading {
 export type Decision<R> = { readonly result: R; readonly change?: Change | undefined }
 
 const empty = new Catalog()
+const idsEpochMs = Date.UTC(2026, 0)
 
 export class Journal {
   readonly #name: TopicName
@@ -94,8 +95,9 @@ export class Journal {
     for (await this.confirm(); ; await this.refresh()) {
       const reading = this.#reading
       const next = reading?.next ?? 0
-      const { result, change } = await decide(this.catalog)
-      if (change === undefined) return result
+      const { result, change: decided } = await decide(this.catalog)
+      if (decided === undefined) return result
+      const change = (decided.type === 'add' && reading && this.#skipOf(reading)) || decided
       if (reading === undefined) {
         const settings = { partitions: 1, replicas: 3 } as const
         await logs.create(this.#name, { settings, isGiven: false, codec: 'bytes', change: {} })
@@ -114,8 +116,19 @@ export class Journal {
       }
       // Our replica may lag. The change is committed, so it must not be reported as failed for that reason.
       if (reading.next === next) this.#apply(reading, value)
-      return result
+      if (change === decided) return result
     }
+  }
+
+  /**
+   * After a forced recovery, records may name ids that the log has lost. The lost part cannot have had more ids than a
+   * log has changes. The clock also separates two recoveries from the same state, such as two restores of one backup.
+   */
+  #skipOf({ partition: { recoveryEpoch: epoch }, catalog }: Reading): Change | undefined {
+    if (epoch <= catalog.skippedEpoch) return undefined
+    const seconds = Math.min(Math.floor((this.#parts.logs.clock.now() - idsEpochMs) / 1_000), 2 ** 30)
+    const lost = (epoch - catalog.skippedEpoch) * limits.schemaChangesMax
+    return { type: 'skip', subject: '', epoch, lastId: Math.max(catalog.lastId + lost, seconds) }
   }
 
   async #refresh(): Promise<boolean> {

@@ -32,6 +32,10 @@ export class RetainedValues {
     this.follower = new LogFollower(log, clock, log.startOffset, (slice) => this.take(log, slice))
   }
 
+  get size(): number {
+    return this.#rows.size
+  }
+
   hasRoomFor(name: string): boolean {
     return this.#rows.size < limits.retainedMax || this.#rows.get(name) !== undefined
   }

@@ -36,6 +36,8 @@ const storedSession = z.object({
   /** When the client went offline, and for how long the session outlives that. `null` means for ever. */
   endedAt: z.number().optional(),
   expiresMs: z.number().nullable(),
+  /** See `SessionOptions`. */
+  backlogMax: z.number().optional(),
   will: storedWill.optional(),
   /** Set if subscribers have got the will, but it has yet to become the retained value. */
   isWillSent: z.boolean().optional(),

@@ -18,6 +18,8 @@ export interface SessionOptions {
   readonly resumes?: boolean | undefined
   /** For how long the session outlives its connection. Default: 0. */
   readonly expiresMs?: number | undefined
+  /** The session ends while it is offline, if more messages than this wait for it. */
+  readonly backlogMax?: number | undefined
   /** The message to publish if the connection or its peer fails. */
   readonly will?: Will | undefined
   /**
@@ -43,6 +45,7 @@ export class Session {
   readonly claim: string
   readonly key: string
   readonly #namespace: string
+  readonly #backlogMax: number | undefined
   readonly #sessions: Sessions
   readonly #onLost: SessionOptions['onLost']
   readonly #onDrain: SessionOptions['onDrain']
@@ -63,6 +66,7 @@ export class Session {
     this.#sessions = sessions
     this.#namespace = id.namespace
     this.key = id.key
+    this.#backlogMax = options.backlogMax
     this.#onLost = options.onLost
     this.#onDrain = options.onDrain
     this.claim = sessions.table.nextClaim(id.key)
@@ -188,6 +192,7 @@ export class Session {
       owner: { peer: me, run: presence.self().run },
       endedAt: undefined,
       expiresMs: Number.isFinite(this.expiresMs) ? this.expiresMs : null,
+      backlogMax: this.#backlogMax,
       will: this.will,
       isWillSent: undefined,
       queues: this.#queues.length > 0 ? [...this.#queues] : undefined,

@@ -10,6 +10,7 @@ import { MessageCleanup } from './cleanup.ts'
 import { type SubjectParts, topicOf } from './parts.ts'
 import { Readers } from './readers.ts'
 import { RetainedValues } from './retained.ts'
+import { SessionBacklogs } from './session-backlog.ts'
 import { Sessions } from './sessions.ts'
 
 /** Opens something once. After a failure, the next caller tries again. */
@@ -42,6 +43,7 @@ export class Space {
   readonly id: string
   readonly messagesTopic: TopicName
   readonly retainedTopic: TopicName
+  readonly backlogs: SessionBacklogs
   readonly #messages = new Lazy(() => this.#openMessages())
   readonly #retained = new Lazy(() => this.#openRetained())
   readonly #sessions = new Lazy(() => this.#openSessions())
@@ -55,16 +57,42 @@ export class Space {
     this.id = id
     this.messagesTopic = topicOf('messages', id)
     this.retainedTopic = topicOf('retained', id)
+    this.backlogs = new SessionBacklogs(parts.clock)
     const cleanup = new MessageCleanup(this)
-    this.#timer = parts.clock.every(
-      limits.subjectSweepMs,
-      () => void cleanup.sweep().catch(parts.clock.tasks.reporting('remove old messages of subjects', operatingErrors)),
-    )
+    this.#timer = parts.clock.every(limits.subjectSweepMs, () => {
+      cleanup.sweep().catch(parts.clock.tasks.reporting('remove old messages of subjects', operatingErrors))
+      this.#endOverfull().catch(parts.clock.tasks.reporting('end overfull sessions', operatingErrors))
+    })
+  }
+
+  /** Ends each offline session whose backlog exceeds the limit that is stored with it. */
+  async #endOverfull(): Promise<void> {
+    const { placement, onLimit } = this.parts
+    const [sessions, log] = [this.openSessions, placement.openedLog(this.messagesTopic)]
+    if (sessions === undefined || log === undefined) return
+    const { table } = sessions
+    const limited = [...table.rows.values().filter(({ session }) => session?.backlogMax && !session.owner)]
+    if (limited.length === 0) return
+    await this.backlogs.update(table, log)
+    const over = limited.filter((row) => (this.backlogs.of(row)?.waiting ?? 0) > (row.session?.backlogMax ?? 0))
+    // The client may be connected beyond a partition.
+    if (over.length === 0 || !(await table.barrier.pass()) || sessions.isCutOff()) return
+    for (const row of over) {
+      const { key, claim, count, session } = row
+      if (session === undefined || table.get(key) !== row || sessions.isBusy(key)) continue
+      await sessions.settle(key, { claim, count: count + 1 }, { ...session, expiresMs: 0 })
+      const reason = `The offline session ${key} was ended, because more than ${session.backlogMax} messages waited for it. Its client gets a new session.`
+      onLimit('retention', reason)()
+    }
   }
 
   /** The offset of the oldest message that a subscriber on this peer has yet to read. */
   get oldestOffset(): number {
     return this.#messages.value?.readers.oldestOffset ?? Number.POSITIVE_INFINITY
+  }
+
+  get retainedCount(): number {
+    return this.#retained.value?.values.size ?? 0
   }
 
   get openSessions(): Sessions | undefined {

@@ -94,6 +94,10 @@ export class Subjects {
     return space
   }
 
+  spaces(): Iterable<Space> {
+    return this.#byId.values()
+  }
+
   /** Returns a function that deletes the namespace's sessions and retained values, or undefined if it has none. */
   async contentsOf(namespace: string): Promise<(() => Promise<void>) | undefined> {
     const { placement, publish } = this.#parts

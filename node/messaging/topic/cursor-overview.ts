@@ -10,13 +10,19 @@ export interface SubscriptionSummary {
   name: string
   /** The approximate number of unacknowledged records. Undefined if this peer does not store the topic. */
   lag: number | undefined
+  /** When the oldest of those records was published. */
+  oldestAt?: number | undefined
 }
 
 interface Parts extends Pick<TopicsOptions, 'registry' | 'placement' | 'clock'> {
   topics: Topics
 }
 
-export async function subscriptionsOf(topic: TopicName, parts: Parts): Promise<SubscriptionSummary[]> {
+export async function subscriptionsOf(
+  topic: TopicName,
+  parts: Parts,
+  withAges = false,
+): Promise<SubscriptionSummary[]> {
   const { placement, topics } = parts
   const control = controlTopicOf(topic)
   if (!placement.known().has(control)) return []
@@ -32,8 +38,10 @@ export async function subscriptionsOf(topic: TopicName, parts: Parts): Promise<S
   }
   const records = placement.isCarried(topic) ? await placement.openLog(topic) : undefined
   const summaries: SubscriptionSummary[] = []
-  for (const [name, cursor] of cursors)
-    summaries.push({ name, lag: records && (await lagOf(cursor, records, topics.latestBy)) })
+  for (const [name, cursor] of cursors) {
+    const { lag, oldestAt } = (records && (await lagOf(cursor, records, topics.latestBy))) ?? {}
+    summaries.push({ name, lag, ...(withAges && { oldestAt }) })
+  }
   return summaries.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
@@ -56,17 +64,38 @@ async function readCursors(
 
 type LatestBy = Topics['latestBy']
 
-async function lagOf(cursor: Cursor, log: TopicLog, latestBy: LatestBy): Promise<number> {
+async function lagOf(
+  cursor: Cursor,
+  log: TopicLog,
+  latestBy: LatestBy,
+): Promise<{ lag: number; oldestAt: number | undefined }> {
   let lag = 0
+  let oldestAt: number | undefined
   for (const [feed, range] of log.feeds) {
     const acks = cursor.state([feed], Number.POSITIVE_INFINITY).feeds[feed]
     if (acks !== undefined && acks.low >= range.nextIndex) continue
     const first = await firstWanted(cursor, log, feed, range, latestBy)
     if (first === undefined) continue
     const done = (acks?.ranges ?? []).reduce((sum, [from, to]) => sum + Math.max(0, to - Math.max(from, first)), 0)
-    lag += Math.max(0, range.nextIndex - Math.max(first, acks?.low ?? 0) - done)
+    const next = Math.max(first, acks?.low ?? 0)
+    if (range.nextIndex - next <= done) continue
+    lag += range.nextIndex - next - done
+    const time = await timeOf(log, feed, range, next)
+    if (time !== undefined) oldestAt = Math.min(oldestAt ?? time, time)
   }
-  return lag
+  return { lag, oldestAt }
+}
+
+/** Finds by binary search the time of the batch that has the record with this index. */
+async function timeOf(log: TopicLog, feed: FeedId, { base, last }: FeedRange, index: number) {
+  let [from, to] = [base, last]
+  while (from < to) {
+    const middle = Math.floor((from + to) / 2)
+    const head = (await log.head(feed, middle))?.fields
+    if (head === undefined || head.firstIndex + head.count <= index) from = middle + 1
+    else to = middle
+  }
+  return (await log.head(feed, from))?.fields.time
 }
 
 /** Finds by binary search the feed's first batch that the subscription wants, and returns its first record index. */

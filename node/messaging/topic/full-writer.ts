@@ -2,7 +2,7 @@ import type { Headers } from '../../base/types.ts'
 import { type RecordInput, recordSize } from '../../base/wire/body.ts'
 import type { RecordWriter, Sink } from './publisher.ts'
 
-/** The writer of a queue that has no space left. It stores only committed transactions and dead letters. */
+/** The writer of a topic that has no space left. It stores only committed transactions and dead letters. */
 export class FullWriter implements RecordWriter {
   readonly #writer: RecordWriter
   readonly #error: Error

@@ -9,7 +9,8 @@ import type { StoredSettings } from '../../cluster/registry/topics.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { ReplicaPlacementOptions } from './placement.ts'
 
-export interface KeepersOptions extends Pick<ReplicaPlacementOptions, 'me' | 'keep' | 'presence' | 'sync'> {
+export interface KeepersOptions
+  extends Pick<ReplicaPlacementOptions, 'me' | 'keep' | 'presence' | 'sync' | 'placedOf'> {
   settings(topic: TopicName): StoredSettings
   /** The time in ms since which this peer's retention has been no stricter than its presence card states. */
   retainsSince: number
@@ -29,7 +30,16 @@ export class Keepers {
   }
 
   includesUs(topic: TopicName, count = this.countOf(topic)): boolean {
-    return this.#options.presence.keepersOf(topic, count).includes(this.#options.me)
+    return this.top(topic, count).includes(this.#options.me)
+  }
+
+  /** Returns the `count` best live peers for the topic. The peers on which a partition is placed come first. */
+  top(topic: TopicName, count = this.countOf(topic)): PeerId[] {
+    const { presence, placedOf, me } = this.#options
+    const [ranked, placed] = [presence.keepersOf(topic, count), placedOf(topic)]
+    if (placed === undefined) return ranked
+    const live = placed.filter((peer) => (peer === me ? presence.self() : presence.card(peer))?.role === 'peer')
+    return [...new Set([...live, ...ranked])].slice(0, count)
   }
 
   /** Returns the friends that replicate the topic. Excludes a publisher that holds only its own records. */
@@ -72,7 +82,7 @@ export class Keepers {
   #of(topic: TopicName): PeerId[] {
     const { presence, me } = this.#options
     const keep = this.countOf(topic)
-    if (keep > 0) return presence.keepersOf(topic, keep)
+    if (keep > 0) return this.top(topic, keep)
     // With a replication factor of 0, the highest-ranked carrier acts as keeper, so that the last copy is never
     // deleted.
     const carriers = [me, ...this.carriers(topic)]

@@ -34,6 +34,8 @@ export interface ReplicaPlacementOptions extends Pick<RetentionOptions, 'isRefus
   registry: Pick<TopicRegistry, 'deletedAt' | 'isDeleted' | 'settings' | 'use'>
   clock: Clock
   keep: number
+  /** Returns the peers on which an operator has placed a partition of a log. */
+  placedOf(topic: TopicName): readonly PeerId[] | undefined
   retention: RetentionRule
   /** The time in ms since which this peer's retention has been no stricter than `retention`. */
   retainsSince: number
@@ -173,6 +175,13 @@ export class ReplicaPlacement {
     if (held.because.length === 0) held.because = ['keeper']
   }
 
+  /** Removes a topic that nothing here uses. The caller must know that its keepers have all records. */
+  discard(topic: TopicName): void {
+    const held = this.#held.get(topic)
+    if (held === undefined || this.#closed || this.#isBridge(held)) return
+    if (held.because.length === 0 || isOnlyKept(held)) this.#remove(topic, held)
+  }
+
   /** Prevents the log's removal for readers that resume at an offset, because a refetched log has other offsets. */
   async keepOffsets(topic: TopicName): Promise<void> {
     if (this.#withOffsets.has(topic)) return
@@ -224,7 +233,7 @@ export class ReplicaPlacement {
 
   /** Returns the live peers that are assigned to replicate the topic. */
   keepersOf(topic: TopicName): PeerId[] {
-    return this.#options.presence.keepersOf(topic, this.#keepers.countOf(topic))
+    return this.#keepers.top(topic)
   }
 
   async carryAsKeeper(topic: TopicName): Promise<void> {
@@ -448,7 +457,7 @@ export class ReplicaPlacement {
   #requestKeepersOfUnlisted(): void {
     const { presence, sync, friends, me } = this.#options
     for (const topic of presence.unlisted())
-      for (const peer of presence.keepersOf(topic, this.#keepers.countOf(topic)))
+      for (const peer of this.#keepers.top(topic))
         if (peer !== me && !sync.isHolder(peer, topic)) friends.requestCarry(peer, topic, false)
   }
 

@@ -15,7 +15,7 @@ import type { ReadSource } from './subscription.ts'
 import type { TopicsOptions } from './topics.ts'
 
 export interface SubscriptionStartOptions
-  extends Pick<TopicsOptions, 'sync' | 'presence' | 'placement' | 'clock' | 'onLimit' | 'logQueueOf'> {
+  extends Pick<TopicsOptions, 'sync' | 'presence' | 'placement' | 'clock' | 'onLimit' | 'logQueueOf' | 'restoring'> {
   ownFeeds(topic: TopicName): OwnFeeds
   /** Whether this peer looks for other peers. If so, subscriptions wait for a first friend until `endJoining`. */
   discovers: boolean
@@ -136,6 +136,8 @@ export class SubscriptionStart {
     const isKnown = await named.load()
     const control = await carry(controlTopicOf(topic))
     await this.meet(control.topic, 'level', ended)
+    const restoring = this.#options.restoring?.(control.topic)
+    if (restoring !== undefined) await Promise.race([restoring, ended])
     let heard: Promise<void> | undefined
     const findFeeds = async () => {
       // Wait only once, or an unresponsive friend would delay the subscription repeatedly.

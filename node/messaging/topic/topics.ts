@@ -79,6 +79,8 @@ export interface TopicsOptions {
   secondDisk: SecondDisk
   traffic: Traffic
   isQueue(topic: TopicName): boolean
+  /** Returns an error while the topic takes no new records, because disk space is short. */
+  refusalOf(topic: TopicName): Error | undefined
   /** Whether the topic stores a queue whose clients expect a second copy of each confirmed message. */
   isStrictQueue(topic: TopicName): boolean
   /** Returns undefined unless the topic has the name of a queue that is on a log. */
@@ -97,6 +99,10 @@ export interface TopicsOptions {
    */
   discovers: boolean
   joins: boolean
+  /** On a restored peer, resolves when the acknowledgements in the control topic are up to date. */
+  restoring?(control: TopicName): Promise<void> | undefined
+  /** Whether this peer was restored, and delivers nothing until it meets another member. */
+  awaitsMember?(): boolean
   /** Returns the addresses in the `join` option, excluding this peer's own addresses. */
   joinAddresses(): string[]
   /** False if all of those addresses refuse connections. */
@@ -220,6 +226,8 @@ export class Topics {
   /** An application's `publishMany` passes a queue's length limit, but not the size limit of the peer. */
   writerOf(topic: TopicName, isInternal = true): RecordWriter {
     const writer = this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
+    const refusal = this.#options.refusalOf(topic)
+    if (refusal !== undefined) return new FullWriter(writer, refusal, isInternal)
     if (!this.isFull(topic)) return writer
     const message = `queue ${topic} has reached this peer's size limit: send again after consumers have acknowledged some messages`
     return new FullWriter(writer, new GrapevineError('QueueTooLong', message, { queue: topic }), isInternal)
@@ -234,8 +242,8 @@ export class Topics {
     }
   }
 
-  subscriptions(topic: TopicName): Promise<SubscriptionSummary[]> {
-    return subscriptionsOf(topic, { ...this.#options, topics: this })
+  subscriptions(topic: TopicName, withAges?: boolean): Promise<SubscriptionSummary[]> {
+    return subscriptionsOf(topic, { ...this.#options, topics: this }, withAges)
   }
 
   async #configure(topic: TopicName, change: TopicChange, codec: CodecName): Promise<TopicSettings> {
@@ -279,6 +287,14 @@ export class Topics {
       this.#assertOpen()
       throw error
     })
+  }
+
+  restoring(control: TopicName): Promise<void> | undefined {
+    return this.#options.restoring?.(control)
+  }
+
+  get awaitsMember(): boolean {
+    return this.#options.awaitsMember?.() === true
   }
 
   joined(): Promise<void> {

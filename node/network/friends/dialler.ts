@@ -49,6 +49,8 @@ export class Dialler {
   readonly #tries = new Map<string, number>()
   /** Why the last dial of each peer failed, oldest entry first. */
   readonly #failures = new Map<PeerId, { reason: string; at: number; card: Card }>()
+  /** Whether a join address has led to a peer, be it this peer. */
+  isJoinAnswered = false
   #closed = false
 
   constructor(options: DiallerOptions) {
@@ -178,6 +180,7 @@ export class Dialler {
     )
     const join = this.#joins.get(address)
     if (join === undefined) return
+    this.isJoinAnswered ||= peer !== undefined || target !== address || leadsToOurselves(failure)
     join.isRefused = peer === undefined && this.#now() - since < limits.addressDialMs / 2
     // All peers may share one join list, so our own address is expected in it. One dial is enough to detect a copy of
     // our data directory. If there is no copy, forget the address.

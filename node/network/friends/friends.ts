@@ -229,6 +229,10 @@ export class Friends implements LinkHandler {
     return this.#dialler.mayReachJoin()
   }
 
+  get isJoinAnswered(): boolean {
+    return this.#dialler.isJoinAnswered
+  }
+
   joins(): JoinStatus[] {
     return this.#dialler.joinStatus((peer) => this.#friendTable.get(peer)?.isRedialled === false)
   }

@@ -51,6 +51,10 @@ export class DnsDiscovery implements Discovery {
     this.#timer = undefined
   }
 
+  get isAnswered(): boolean {
+    return this.#known.size > 0
+  }
+
   joins(): JoinStatus[] {
     const { name, port } = this.#name
     const address = `dns:${name}${port === limits.defaultPort ? '' : `:${port}`}`

@@ -66,6 +66,15 @@ export function systemIsBusy(): boolean {
   return isBusy
 }
 
+export function systemLoad(): () => number {
+  let before = performance.eventLoopUtilization()
+  return () => {
+    const { utilization } = performance.eventLoopUtilization(before)
+    before = performance.eventLoopUtilization()
+    return utilization
+  }
+}
+
 const aloneMs = 2
 
 /**

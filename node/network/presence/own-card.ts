@@ -55,6 +55,7 @@ export class OwnCard {
   #isClosed = false
   #role: Card['role']
   #isLeaving = false
+  #lowSince: number | undefined
 
   constructor(options: OwnCardOptions, mesh: Mesh) {
     this.#options = options
@@ -107,6 +108,12 @@ export class OwnCard {
 
   #addresses(): string[] {
     return [...this.#options.addresses().slice(0, limits.addressesPerCardMax - this.#relayed.length), ...this.#relayed]
+  }
+
+  setLowOnDisk(isLow: boolean): void {
+    this.#lowSince = isLow ? Math.floor(this.#options.clock.now()) : undefined
+    this.#listed = undefined
+    this.#issue()
   }
 
   announceLeaving(isForGood: boolean): void {
@@ -196,6 +203,7 @@ export class OwnCard {
       ...(zone && { zone }),
       ...(storage && { storage }),
       ...(this.#isLeaving && { isLeaving: true as const }),
+      ...(this.#lowSince !== undefined && { lowSince: this.#lowSince }),
     }
     const draft = { addresses, role: this.#role, version, ...about, ...when, ...retention }
     const whole = signCard({ ...draft, topics: this.#topics }, key)

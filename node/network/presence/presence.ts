@@ -127,6 +127,10 @@ export class Presence {
     return this.#forgotten.get(peer)?.hasLeft === true
   }
 
+  setLowOnDisk(isLow: boolean): void {
+    this.#own.setLowOnDisk(isLow)
+  }
+
   /** Announces that this peer is about to stop. A peer that leaves permanently becomes a guest. */
   announceLeaving({ isForGood }: { isForGood: boolean }): void {
     this.#own.announceLeaving(isForGood)

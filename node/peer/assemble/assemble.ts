@@ -10,6 +10,7 @@ import { Inventory } from '../../broker/inventory.ts'
 import { storedSizes } from '../../broker/namespace-contents.ts'
 import { MeshNamespaces } from '../../broker/namespaces.ts'
 import { Parameters } from '../../broker/parameters.ts'
+import { Pressure } from '../../broker/pressure.ts'
 import { Scheduler } from '../../broker/schedules.ts'
 import { MeshTenants } from '../../broker/tenants.ts'
 import { Usage } from '../../broker/usage.ts'
@@ -21,6 +22,8 @@ import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
 import { findPeer } from '../mesh/removal.ts'
 import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
+import { describeProcess } from './describe-process.ts'
+import { watchDisk } from './disk-needs.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
 
@@ -30,10 +33,12 @@ const earlyEventsMs = 1_000
 export async function assemble(assembly: Assembly): Promise<void> {
   const network = await assembleNetwork(assembly)
   assembly.rooms = withAdministration(assembly, { ...network, ...assembleMessaging(assembly, network) })
+  watchDisk(assembly, assembly.rooms)
   await resume(assembly, assembly.rooms)
 }
 
-function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
+function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
+  const { options, ports, events, peer, onClose } = assembly
   const { clock, random } = ports
   const { store, host, presence, entries, exchange, calls, members, friends, sync } = rooms
   const { placement, topics, groups, logs } = rooms
@@ -53,6 +58,8 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     state: store.state,
     clock: host.clock,
     isExcluded: (id) => rooms.gate?.keyring.excluded.includes(id) === true,
+    level: met,
+    onLimit: events.onLimit,
     drain: () => peer.drain(),
     onRemoved: () => {
       events.emit({ type: 'removed' })
@@ -68,7 +75,13 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
   const ranks = new ConsumerRanks({ me: host.id, calls, clock: host.clock, others })
   onClose(() => ranks.close())
   const { tenancy } = users.accounts
-  const usage = new Usage({ tenancy, connections, clock: host.clock, stored: () => storedSizes(rooms) })
+  const usage = new Usage({
+    tenancy,
+    connections,
+    clock: host.clock,
+    load: ports.load,
+    stored: () => storedSizes(rooms),
+  })
   onClose(() => usage.close())
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
@@ -81,17 +94,21 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
     me: host.id,
     clock,
     connections,
+    tenancy,
     others: () => others().filter((id) => !members.isUnreachable(id)),
-    members: () => members.entries.peers(),
-    queues: async () => rooms.queues.list(placement.known()),
-    describePeer: async () => ({
-      ...ports.memory?.(),
-      upMs: Math.floor(clock.now()) - logs.run,
-      isDiskFull: events.storage !== 'open',
-      freeBytes: await ports.disk.freeBytes?.().catch(expecting(...diskErrors)),
-    }),
+    describePeer: () => describeProcess(assembly, rooms, pressure),
   })
-  const administration = { parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
+  const pressure = new Pressure({
+    space: store.space,
+    members,
+    presence,
+    clock,
+    memory: ports.memory,
+    memoryBytesMax: options.maxMemoryBytes,
+    onLimit: events.onLimit,
+  })
+  onClose(() => pressure.close())
+  const administration = { pressure, parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
   const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,
@@ -127,6 +144,7 @@ function withAdministration({ ports, events, peer, onClose }: Assembly, rooms: N
 async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   const { options, ports, events, onClose } = assembly
   const { store, members, friends, placement, routing, temporary, queues, logs, membership } = rooms
+  await membership.catchUp.load()
   await placement.resume(store.state)
   for (const [topic] of placement.held()) rooms.subjects.onHeld(topic)
   await logs.start()
@@ -149,6 +167,7 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
   }
   for (const address of options.join) friends.join(address)
   await discover(assembly, rooms)
+  membership.catchUp.resume()
   const forgetting = ports.clock.after(earlyEventsMs, () => events.stream.forget())
   onClose(() => forgetting.cancel())
 }

@@ -55,6 +55,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     zoneCopy: new ZoneCopy({ me: host.id, members }),
     bytesMax: ports.disk.bytesMax,
     keep: options.keep,
+    placedOf: (topic) => logs.placements.peersOf(topic),
     retention: options.retention,
     isRefusing: (topic) => {
       if (topic.startsWith(topicPrefixes.messages)) return options.neverDrop
@@ -87,6 +88,12 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     gate,
     traffic: new Traffic(clock),
     isQueue: (topic) => !isOwn(topic) && queues.rules.catalog.has(topic),
+    refusalOf: (topic) => {
+      const isShort = store.space.isLow || members.areLowOnDisk
+      return isShort && (!isOwn(topic) || topic.startsWith(topicPrefixes.messages))
+        ? store.space.refusal(topic)
+        : undefined
+    },
     isStrictQueue: (topic) => queues.engines.shouldMigrate(topic),
     logQueueOf: (topic) => logs.queues.open(topic),
     logQueueNames: () => logs.queues.names(),
@@ -96,6 +103,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     confirmTimeoutMs: options.confirmTimeoutMs,
     discovers: options.discover || joins || friends.remembersAny,
     joins,
+    awaitsMember: () => assembly.rooms?.membership.catchUp.awaitsMember === true,
+    restoring: (control) => assembly.rooms?.membership.catchUp.acknowledgements(control),
     joinAddresses: () => friends.joins().map(({ address }) => address),
     friendIds: () => friends.ids(),
     mayReachJoin: () => friends.mayReachJoin(),
@@ -110,6 +119,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     deadLettersOf: (member) => queues.deadOf(member),
     isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
     recovery: () => commits.recovery,
+    isAnyLowOnDisk: () => members.isAnyLowOnDisk,
+    yieldsTo: (peer, topic) => store.space.refused.has(topic) && members.hasOutlasted(peer),
     sendDeadLetter: (member, ...dead) =>
       deadLetters.sendOf({ ...member.options, rules: queues.rulesOf(member) }, ...dead),
   })

@@ -1,4 +1,4 @@
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import { version } from '../../base/version.ts'
@@ -25,6 +25,7 @@ import { Pulses } from '../../messaging/group/membership/pulses.ts'
 import { logBindingKind } from '../../messaging/log/binding/entries.ts'
 import { growthKind, logKind } from '../../messaging/log/catalog/entries.ts'
 import { logDefaultsKind } from '../../messaging/log/catalog/namespace-defaults.ts'
+import { placementKind } from '../../messaging/log/placement/placements.ts'
 import { queueEngineKind } from '../../messaging/queue/engines.ts'
 import { policyKinds } from '../../messaging/queue/policies.ts'
 import { soleConsumerKind } from '../../messaging/queue/sole-consumers.ts'
@@ -54,6 +55,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     {
       data: options.data,
       topicBytesMax: Math.min(options.retention.maxBytes ?? Infinity, ports.disk.bytesMax ?? Infinity),
+      freeBytesMin: options.minFreeBytes,
       onDamage: (event) => events.emit(event),
     },
   )
@@ -145,6 +147,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
       ...routingKinds,
       logKind,
       growthKind,
+      placementKind,
       logDefaultsKind,
       logBindingKind,
       requiredSchemaKind,
@@ -207,6 +210,10 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     searched: async () => {
       await Promise.all([later().topics.joined(), ...assembly.discoveries.map(({ firstLook }) => firstLook)])
     },
+    joins: () => ({
+      targets: [...options.join, ...options.names.map(({ name, port }) => `dns:${name}:${port}`)],
+      isAnswered: friends.isJoinAnswered || assembly.discoveries.some(({ isAnswered }) => isAnswered),
+    }),
   })
   assembly.members = members
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
@@ -318,7 +325,9 @@ function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]
       events.emit({ type: 'fork', topic, feed: proof.feed, publisher: author, seq: proof.seq })
     },
     onStorageError: (topic, error) => {
-      ports.log.warn({ topic, err: error }, 'cannot store the records that other peers send')
+      // A full disk refuses batch after batch, and has its own event.
+      if (!isError(error, 'StorageFull'))
+        ports.log.warn({ topic, err: error }, 'cannot store the records that other peers send')
       events.onStorageError(topic, error)
     },
     onFull: (topic) => events.emit({ type: 'topic-full', topic }),

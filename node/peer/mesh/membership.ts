@@ -3,6 +3,7 @@
  *
  * - `member-list.ts` lists the members and finds missing replicas.
  * - `members/holdings.ts` remembers the topics of absent members.
+ * - `catch-up.ts` decides when a starting peer is ready.
  * - `removal.ts` runs on the peer that received the removal command.
  * - `departure.ts` runs on the peer that is being removed.
  */
@@ -15,9 +16,11 @@ import type { Calls } from '../../cluster/members/calls.ts'
 import { Holdings } from '../../cluster/members/holdings.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
+import type { OnLimit } from '../../messaging/topic/stall-alerts.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
+import { CatchUp } from './catch-up.ts'
 import { Departure } from './departure.ts'
 import { MemberList } from './member-list.ts'
 import { Removal } from './removal.ts'
@@ -36,6 +39,9 @@ export interface MembershipOptions {
   /** A monotonic clock. */
   readonly clock: Clock
   readonly logs: { statuses(isLocal: boolean): Promise<LogStatus[]>; countVotes(): number }
+  /** Resolves when this peer's registry has what the registries of the connected peers have. */
+  level(): Promise<void>
+  readonly onLimit: OnLimit
   /** Stops the clients of this peer, so that the peer accepts no new records that its heirs would lack. */
   drain(): Promise<void>
   /** Called after this peer has been removed and has handed over its data. */
@@ -46,6 +52,7 @@ export class Membership {
   readonly list: MemberList
   readonly removal: Removal
   readonly departure: Departure
+  readonly catchUp: CatchUp
   readonly #options: MembershipOptions
   readonly #holdings: Holdings
   #isClosed = false
@@ -55,6 +62,7 @@ export class Membership {
     this.#options = options
     this.#holdings = new Holdings(presence, state, clock)
     this.list = new MemberList({ ...options, holdings: this.#holdings, logs: (isLocal) => logs.statuses(isLocal) })
+    this.catchUp = new CatchUp(options)
     const isClosed = () => this.#isClosed
     this.removal = new Removal({
       ...options,
@@ -81,6 +89,7 @@ export class Membership {
   async close(): Promise<void> {
     this.#isClosed = true
     this.departure.close()
+    this.catchUp.close()
     await this.#holdings.close()
   }
 }

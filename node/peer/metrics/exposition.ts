@@ -3,6 +3,7 @@ import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import { limits } from '../../base/limits.ts'
 import type { Snapshot } from '../../base/ports.ts'
 import type { PeerEvent, TopicStatus } from '../../base/types.ts'
+import { inventoryText } from './inventory-text.ts'
 
 type Events = ReadonlyMap<PeerEvent['type'], number>
 
@@ -10,9 +11,9 @@ export class Exposition {
   readonly #registry = new Registry()
   readonly #update = this.#describe()
 
-  text(snapshot: Snapshot, events: Events): Promise<string> {
+  async text(snapshot: Snapshot, events: Events): Promise<string> {
     this.#update(snapshot, events)
-    return this.#registry.metrics()
+    return `${await this.#registry.metrics()}\n${inventoryText(snapshot)}`
   }
 
   /** Registers the metrics, and returns a function that updates them. */
@@ -54,27 +55,13 @@ export class Exposition {
       'Records of a topic that this peer has ever stored',
       'topic',
     )
-    const lag = gauge(
-      'group_lag_records',
-      'Unacknowledged records of a group that this peer is a member of',
-      'topic',
-      'group',
-    )
-    const members = gauge('group_members', 'Members of a group that this peer is a member of', 'topic', 'group')
     const slots = gauge('group_slots_held', 'Slots of a group that this peer holds', 'topic', 'group')
-    const logLag = gauge('log_group_lag_records', 'Records of a log after the offsets of a Kafka group', 'log', 'group')
     const served = gauge('served_info', 'A protocol that this peer serves to clients', 'protocol', 'endpoint')
     const ofClient = ['protocol', 'address', 'client', 'user'] as const
     const connections = gauge('client_connections', 'Open connections of a client', ...ofClient)
     const requests = counter('client_requests_total', 'Requests that a client has made', ...ofClient)
     const waiting = gauge('client_waiting', 'Requests and consumers of a client that wait for messages', ...ofClient)
     const inFlight = gauge('client_in_flight_records', 'Unacknowledged messages of a client', ...ofClient)
-    const queue = gauge(
-      'queue_records',
-      'Messages of a queue that this peer has open or leads, by state',
-      'queue',
-      'state',
-    )
 
     return (snapshot, events) => {
       const { status } = snapshot
@@ -89,8 +76,7 @@ export class Exposition {
       setTotal(alone, {}, status.confirmedAlone ?? 0)
       setTotal(sent, {}, status.bytes.sent)
       setTotal(received, {}, status.bytes.received)
-      for (const each of [roundTrip, ...Object.values(ofTopic), appended, lag, logLag, members, slots, queue])
-        each.reset()
+      for (const each of [roundTrip, ...Object.values(ofTopic), appended, slots]) each.reset()
       // The clock counts whole milliseconds, so a shorter round trip is rounded up instead of being reported as 0.
       for (const { id, rttMs } of snapshot.friends)
         if (rttMs !== undefined) roundTrip.set({ friend: id }, Math.max(1, rttMs) / 1000)
@@ -99,18 +85,7 @@ export class Exposition {
         for (const [name, metric] of Object.entries(ofTopic)) metric.set(of, each[name as keyof typeof ofTopic])
         setTotal(appended, of, each.endOffset)
       }
-      for (const each of snapshot.groups) {
-        const of = { topic: each.topic, group: each.name }
-        lag.set(of, each.lag)
-        members.set(of, each.members.length)
-        slots.set(of, each.members.find(({ peer }) => peer === status.id)?.slots ?? 0)
-      }
-      for (const { log, name, lag } of snapshot.logGroups) logLag.set({ log, group: name }, lag)
-      for (const each of snapshot.queues) {
-        queue.set({ queue: each.name, state: 'ready' }, each.ready)
-        queue.set({ queue: each.name, state: 'in_flight' }, each.inFlight)
-        queue.set({ queue: each.name, state: 'delayed' }, each.delayed)
-      }
+      for (const { held, ...of } of snapshot.slots) slots.set(of, held)
       for (const each of [served, connections, requests, waiting, inFlight]) each.reset()
       for (const { protocol, endpoint, clients } of status.serves ?? []) {
         served.set({ protocol, endpoint }, 1)

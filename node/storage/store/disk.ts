@@ -9,7 +9,7 @@ import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer, WriteOptions } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
-import { freeBytesAt } from './reserve.ts'
+import { SystemRoom } from './reserve.ts'
 
 /** O_DSYNC is used only on Linux. On macOS it may leave data in the drive's cache, and Windows has no such flag. */
 const writesThrough = process.platform === 'linux'
@@ -41,14 +41,15 @@ export function systemDisk(root: string, policy?: SyncPolicy): Disk {
   const syncsLate = policy !== undefined && policy.everyMs > 0
   const flags = constants.O_RDWR | (writesThrough && !syncsLate ? constants.O_DSYNC : 0)
   const writer = new Writer(syncsLate ? undefined : policy)
+  const room = new SystemRoom(at('state'))
   return {
     syncsLate,
-    freeBytes: () => freeBytesAt(top),
+    room,
     async open(path, { grows = false } = {}) {
       const full = at(path)
       const handle = (await open(full, flags).catch(expecting('ENOENT'))) ?? (await create(full, flags, top))
       if (syncsLate) return new DelayedSyncFile({ handle, writer, path: full }, policy)
-      return new SystemFile({ handle, writer, path: full, size: grows ? (await handle.stat()).size : undefined })
+      return new SystemFile({ handle, writer, room, path: full, size: grows ? (await handle.stat()).size : undefined })
     },
     async list(folder) {
       const names = await readdir(at(folder)).catch(expecting('ENOENT'))
@@ -56,6 +57,7 @@ export function systemDisk(root: string, policy?: SyncPolicy): Disk {
     },
     async remove(path) {
       await rm(at(path), { recursive: true, force: true })
+      await room.onFreed()
     },
   }
 }
@@ -196,6 +198,7 @@ interface SystemFileParts {
   path: string
   /** The current size of a file that is preallocated as it grows. Undefined for a file without preallocation. */
   size?: number | undefined
+  room?: SystemRoom
 }
 
 class SystemFile implements DiskFile {
@@ -203,8 +206,10 @@ class SystemFile implements DiskFile {
   readonly #writer: Writer
   readonly #unsynced: UnsyncedWriter
   readonly #preallocation: Preallocation | undefined
+  readonly #room: SystemRoom | undefined
 
-  constructor({ handle, writer, path, size }: SystemFileParts) {
+  constructor({ handle, writer, path, size, room }: SystemFileParts) {
+    this.#room = room
     this.handle = handle
     this.#writer = writer
     this.#unsynced = new UnsyncedWriter(path)
@@ -263,7 +268,7 @@ class SystemFile implements DiskFile {
   #preallocate(growing: Preallocation, written: number): Promise<void> | undefined {
     const ahead = preallocatedBytes(growing.end, written)
     const missing = growing.end + ahead - growing.allocatedEnd
-    if (missing <= ahead / 2) return undefined
+    if (missing <= ahead / 2 || this.#room?.isShort) return undefined
     const make = async () => {
       try {
         growing.allocatedEnd += (await this.handle.write(zeros, 0, missing, growing.allocatedEnd)).bytesWritten

@@ -4,9 +4,10 @@ import { GrapevineError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
-import { formatVersion } from './frame.ts'
 
 const formatPath = 'format'
+/** A directory keeps format 1, which every release opens, until it has data that the releases before 0.3.0 misread. */
+const formatVersion = 2
 const topicsFolder = 'topics'
 const nameFile = 'name'
 const nameBytesMax = 240
@@ -49,7 +50,13 @@ export async function checkFolder(disk: Disk, folder: string): Promise<'ours' | 
 }
 
 export async function markFolder(disk: Disk): Promise<void> {
-  await writeText(disk, formatPath, `grapevine ${formatVersion}\n`)
+  await writeText(disk, formatPath, 'grapevine 1\n')
+}
+
+/** Makes earlier releases refuse the directory. The text keeps its length, so the write needs no free space. */
+export async function raiseFormat(disk: Disk): Promise<void> {
+  const text = `grapevine ${formatVersion}\n`
+  if ((await readText(disk, formatPath)) !== text) await writeText(disk, formatPath, text)
 }
 
 async function hasKey(disk: Disk): Promise<boolean> {

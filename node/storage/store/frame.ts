@@ -11,7 +11,7 @@ import { crc32 } from 'node:zlib'
 import { limits } from '../../base/limits.ts'
 import { type Batch, openHead, type SignedHead } from '../../base/wire/head.ts'
 
-export const formatVersion = 1
+const formatVersion = 1
 export const fileHeaderBytes = 16
 export const frameHeaderBytes = 24
 

@@ -2,6 +2,7 @@ import type { Clock, Disk, StateDb } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { BatchCache } from './cache.ts'
 import type { OpenFiles } from './files.ts'
+import type { DiskSpace } from './space.ts'
 import type { SyncMarks } from './sync-marks.ts'
 import type { DamageEvent } from './topic-log.ts'
 
@@ -11,6 +12,7 @@ export interface LogParts {
   /** The topic's directory, relative to the data directory. */
   folder: string
   disk: Disk
+  space: DiskSpace
   files: OpenFiles
   cache: BatchCache
   marks: SyncMarks

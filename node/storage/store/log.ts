@@ -493,11 +493,9 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
       pieces.push(...frameOf(batch, offset, { into, checksum }))
       offset += batch.head.fields.count
     }
-    let { segment, position } = await this.#tail.write(
-      pieces,
-      batches.reduce((sum, batch) => sum + frameBytes(batch), 0),
-      isSynced,
-    )
+    const bytes = batches.reduce((sum, batch) => sum + frameBytes(batch), 0)
+    const write = () => this.#tail.write(pieces, bytes, isSynced)
+    let { segment, position } = await this.#parts.space.write(this.topic, batches, bytes, write)
     const finished = this.#logIndex.segments.at(-2)
     if (position === fileHeaderBytes && finished !== undefined) this.#writeIndex(finished)
     for (const batch of batches) {

@@ -6,6 +6,7 @@ import { open, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
 import { closedError, GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
 import { jsonOf } from '../../base/wire/json.ts'
@@ -14,6 +15,7 @@ import { folderNotCreated } from './folder-access.ts'
 import { isDiskFull } from './log-tail.ts'
 import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
 import { compactCleared, compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
+import { StateRoom } from './state-room.ts'
 
 interface PutGroup {
   readonly puts: { type: 'put'; key: string; value: Uint8Array }[]
@@ -54,11 +56,12 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
   }
   try {
     const level = await openLevel(path).catch((error) => openAgain(path, error))
-    await keepReserve(path)
+    await keepReserve(path, limits.diskReserveBytesMin)
     const freeBytes = () => freeBytesAt(path)
     const stopCompacting = clock && compactWhenQuiet(level, clock, freeBytes)
     if (clock) compactCleared(level, clock, freeBytes)
-    const state = reopenAfterFailure(level as unknown as StateDb, async () => (await freeBytes()) >= reopenBytes)
+    const room = new StateRoom(path, clock)
+    const state = reopenAfterFailure(level as unknown as StateDb, room.isEnoughToReopen, room)
     return withClosedError(state, () => {
       stopCompacting?.()
       release()
@@ -77,7 +80,7 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
 
 async function openAgain(path: string, error: unknown): Promise<Level> {
   if (isOutOfSpace(error, await freeBytesAt(path))) {
-    if (!(await spendReserve(path))) throw error
+    if (!(await spendReserve(path, tableBytes))) throw error
     return openLevel(path).catch((next) => openAgain(path, next))
   }
   if (!isRepairable(error)) throw error
@@ -150,7 +153,6 @@ async function folderIdentity(path: string): Promise<string> {
   return ino === 0n ? await realpath(path) : `${dev}:${ino}`
 }
 
-const reopenBytes = 2 ** 20
 /** Exceeds the size of the largest table that LevelDB writes when it opens. */
 const tableBytes = 5 * 2 ** 20
 const writes = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
@@ -159,7 +161,7 @@ const writes = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
  * Serialises writes, and reopens the database after a failed write, because LevelDB would otherwise lose later writes.
  * See docs/architecture/store.md, "Writing and syncing".
  */
-export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>): StateDb {
+export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>, room?: StateRoom): StateDb {
   let last: Promise<unknown> = Promise.resolve()
   let failed: unknown
   let isClosed = false
@@ -171,20 +173,37 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     await level.open()
     failed = undefined
   }
-  const write = (act: () => Promise<unknown>): Promise<unknown> => {
+  const attempt = async (act: () => Promise<unknown>, bytes: number): Promise<unknown> => {
+    // Never reopen after `close`, because that would lock the directory again.
+    const making = isClosed ? undefined : failed === undefined ? room?.beforeWrite(bytes) : room?.beforeReopening()
+    if (making !== undefined) await making
+    if (failed !== undefined && !isClosed) await reopen()
+    return act().catch(async (error) => {
+      if (reasonOf(error).code === 'LEVEL_IO_ERROR') {
+        failed = error
+        if (!(await hasRoom())) error.code = 'ENOSPC'
+      }
+      throw error
+    })
+  }
+  const write = (act: () => Promise<unknown>, changes: unknown): Promise<unknown> => {
     waitingPuts = undefined
     unfinished++
     const written: Promise<unknown> = last.then(async () => {
       if (waitingPuts?.written === written) waitingPuts = undefined
-      // Never reopen after `close`, because that would lock the directory again.
-      if (failed !== undefined && !isClosed) await reopen()
-      return act().catch(async (error) => {
-        if (reasonOf(error).code === 'LEVEL_IO_ERROR') {
-          failed = error
-          if (!(await hasRoom())) error.code = 'ENOSPC'
+      for (let tries = 1; ; tries++) {
+        try {
+          return await attempt(act, bytesOf(changes))
+        } catch (error) {
+          if (
+            room === undefined ||
+            isClosed ||
+            tries === limits.diskAttemptsMax ||
+            ![error, reasonOf(error)].some(isDiskFull)
+          )
+            throw error
         }
-        throw error
-      })
+      }
     })
     const finish = () => unfinished--
     // The caller gets the error from `written`.
@@ -199,7 +218,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     group.written = write(() => {
       const { puts, sync } = group
       return puts.length > 1 ? level.batch(puts, { sync } as object) : level.put(key, value, { sync } as object)
-    })
+    }, group.puts)
     if (unfinished > 1) waitingPuts = group
     return group.written
   }
@@ -209,9 +228,16 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
       if (typeof value !== 'function') return value
       if (name === 'close') isClosed = true
       if (name === 'put') return put
-      return writes.has(name) ? (...given: unknown[]) => write(() => value.apply(target, given)) : value.bind(target)
+      return writes.has(name)
+        ? (...given: unknown[]) => write(() => value.apply(target, given), given[0])
+        : value.bind(target)
     },
   })
+}
+
+function bytesOf(changes: unknown): number {
+  const all: { key: string; value?: Uint8Array }[] = Array.isArray(changes) ? changes : []
+  return all.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 
 /** Makes calls after `close` fail with `PeerClosed`. A database that failed to reopen keeps its original error. */

@@ -19,14 +19,16 @@ import { isSummed, type PassingKind, passingKindOf } from '../../base/wire/topic
 import { BatchCache } from './cache.ts'
 import { FeedState } from './feed-state.ts'
 import { OpenFiles } from './files.ts'
-import { checkFolder, markFolder, topicFolder, topicsOf } from './folder.ts'
+import { checkFolder, markFolder, raiseFormat, topicFolder, topicsOf } from './folder.ts'
 import { SegmentLog } from './log.ts'
 import { segmentsPerTopicMin, storageError } from './log-tail.ts'
+import { DiskSpace } from './space.ts'
 import { SyncMarks } from './sync-marks.ts'
 import type { DamageEvent, DamageFound, TopicLog } from './topic-log.ts'
 
 export interface Store {
   readonly state: StateDb
+  readonly space: DiskSpace
   readonly found: readonly DamageFound[]
   /** Resolves when the background scrub has checked all records for damage, or when the store is closed. */
   readonly scrubbed: Promise<void>
@@ -37,6 +39,8 @@ export interface Store {
    */
   open(topic: TopicName): Promise<TopicLog>
   remove(topic: TopicName): Promise<void>
+  /** Makes the releases before 0.3.0 refuse the data directory. */
+  raiseFormat(): Promise<void>
   bytes(): number
   /**
    * Returns the current segment files of all logs. Only a repair modifies the first `bytes` bytes of a file. While a
@@ -51,6 +55,7 @@ export interface StoreOptions {
   data: string | null
   onDamage?: (event: DamageEvent) => void
   topicBytesMax?: number
+  freeBytesMin?: number | undefined
   /** The maximum size of a segment. The default depends on the kind of topic. */
   segmentBytesMax?: number
 }
@@ -72,7 +77,10 @@ export async function openStore(ports: StorePorts, options: StoreOptions): Promi
   try {
     if (kind === 'new') await markFolder(ports.disk)
     const store = new SegmentStore(ports, state, await SyncMarks.open(ports.disk, ports.clock), options)
-    await store.openAll()
+    await store.openAll().catch((error) => {
+      store.space.close()
+      throw error
+    })
     return store
   } catch (error) {
     await state.close()
@@ -82,8 +90,10 @@ export async function openStore(ports: StorePorts, options: StoreOptions): Promi
 
 class SegmentStore implements Store {
   readonly state: StateDb
+  readonly space: DiskSpace
   readonly found: DamageFound[] = []
   scrubbed = Promise.resolve()
+  #raising: Promise<void> | undefined
   readonly #ports: StorePorts
   readonly #options: StoreOptions
   readonly #files: OpenFiles
@@ -101,6 +111,13 @@ class SegmentStore implements Store {
     this.state = state
     this.#marks = marks
     this.#options = options
+    const { freeBytesMin } = options
+    this.space = new DiskSpace({
+      room: ports.disk.room,
+      clock: ports.clock,
+      freeBytesMin,
+      storedBytes: () => this.bytes(),
+    })
     this.#cache = new BatchCache(limits.cacheBytesMax, ports.clock)
     this.#files = new OpenFiles(ports.disk, limits.openFilesMax, ports.clock)
   }
@@ -112,6 +129,7 @@ class SegmentStore implements Store {
         this.found.push({ topic, file: error.data.folder, position: 0, bytes: 0, kind: 'misplaced' })
       })
     }
+    await this.space.measure()
     this.scrubbed = this.#scrub([...this.#logs.values()])
   }
 
@@ -142,6 +160,14 @@ class SegmentStore implements Store {
     await new FeedState(this.state, topic).clearStarts()
   }
 
+  raiseFormat(): Promise<void> {
+    this.#raising ??= raiseFormat(this.#ports.disk).catch((error) => {
+      this.#raising = undefined
+      throw storageError(error, 'format')
+    })
+    return this.#raising
+  }
+
   bytes(): number {
     let bytes = 0
     for (const log of this.#logs.values()) bytes += log.bytes
@@ -156,6 +182,7 @@ class SegmentStore implements Store {
 
   async close(): Promise<void> {
     this.#cache.close()
+    this.space.close()
     await Promise.allSettled(this.#opening.values())
     await Promise.all([...this.#logs.values()].map((log) => log.close()))
     await this.#files.close()
@@ -177,6 +204,7 @@ class SegmentStore implements Store {
         throw storageError(error, topic)
       }),
       disk,
+      space: this.space,
       files: this.#files,
       cache: this.#cache,
       marks: this.#marks,

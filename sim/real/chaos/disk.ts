@@ -3,8 +3,10 @@ import { execFileSync } from 'node:child_process'
 // `fs.globSync` is not a named import, because on Node 20 that import would fail before `supported.ts` can report which
 // Node version is required.
 import fs, {
+  appendFileSync,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -12,7 +14,9 @@ import fs, {
   truncateSync,
   writeFileSync,
 } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { expecting } from '../../../node/base/tasks.ts'
 import type { Rng } from '../../world/random.ts'
 
 const mountBytes = 256 * 1024 * 1024
@@ -63,31 +67,44 @@ export function wipe(folder: string): void {
 export class FillableDisk {
   readonly folder: string
   readonly fullFile: string
-  readonly #mounted: boolean
+  readonly isMounted: boolean
 
   constructor(folder: string) {
     this.folder = folder
     this.fullFile = `${folder}.full`
     mkdirSync(folder, { recursive: true })
-    this.#mounted = mount(folder)
+    this.isMounted = mount(folder)
   }
 
   fill(spareBytes: number): void {
-    if (!this.#mounted) {
+    if (!this.isMounted) {
       writeFileSync(this.fullFile, '')
       return
     }
     const { bavail, bsize, frsize = bsize } = statfsSync(this.folder)
-    writeFileSync(join(this.folder, ballast), Buffer.alloc(Math.max(0, bavail * frsize - spareBytes)))
+    try {
+      appendFileSync(join(this.folder, ballast), Buffer.alloc(Math.max(0, bavail * frsize - spareBytes)))
+    } catch (error) {
+      // The peer has written meanwhile.
+      expecting('ENOSPC')(error)
+    }
   }
 
   free(): void {
-    rmSync(this.#mounted ? join(this.folder, ballast) : this.fullFile, { force: true })
+    rmSync(this.isMounted ? join(this.folder, ballast) : this.fullFile, { force: true })
   }
 
   close(): void {
-    if (this.#mounted) execFileSync('umount', ['--lazy', this.folder])
+    if (this.isMounted) execFileSync('umount', ['--lazy', this.folder])
   }
+}
+
+export function canMount(): boolean {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-'))
+  const disk = new FillableDisk(folder)
+  disk.close()
+  rmSync(folder, { recursive: true })
+  return disk.isMounted
 }
 
 function mount(folder: string): boolean {

@@ -10,7 +10,7 @@ import { addressOf, alter, configsOf, connect, contentsOf, create, nameOfCode, p
 
 const test = suite('kafka cluster')
 
-/** Gives a partition with one replica three, and then stops its first replica. */
+/** Moves a partition with one replica, gives it three replicas and another leader, and then stops that leader. */
 async function reassign(peers, clients) {
   const [admin] = clients
   const replicasOf = async (client) =>
@@ -26,14 +26,24 @@ async function reassign(peers, clients) {
   const ids = peers.map(({ id }) => nodeIdOf(id))
   const first = nodeIdOf((await peers[0].log('r').status()).state[0].voters[0].peer)
   const others = ids.filter((id) => id !== first)
-  for (const wrong of [[], [first, first, others[0]], [first, others[0], 7], [others[0]], [first, others[0]]])
+  for (const wrong of [[], [first, first, others[0]], [first, others[0], 7], [first, others[0]]])
     assert.is(await assign(wrong), 'INVALID_REPLICA_ASSIGNMENT', `${wrong}`)
   assert.is(await assign(ids, { allowReplicationFactorChange: false }), 'INVALID_REPLICATION_FACTOR')
   assert.is(await assign(ids, { partitionIndex: 2 }), 'UNKNOWN_TOPIC_OR_PARTITION')
   assert.equal([await assign([first]), await assign(null), await pending()], ['OK', 'NO_REASSIGNMENT_IN_PROGRESS', []])
 
-  assert.is(await assign(ids), 'OK')
-  await until(async () => (await pending()).length === 0, 30_000, 'the reassignment to end')
+  const isListed = (replicas) => async () =>
+    (await pending()).length === 0 &&
+    (await Promise.all(clients.map(replicasOf))).every(([each]) => isDeepStrictEqual(each, replicas))
+  assert.is(await assign([others[0]]), 'OK')
+  await until(isListed([others[0]]), 30_000, 'the replica to move')
+  assert.is(await assign([first, ...others]), 'OK')
+  await until(isListed([first, ...others]), 30_000, 'the reassignment to end')
+  const topicPartitions = [{ topic: 'r', partitions: [0] }]
+  const [{ partitionResult }] = (await admin.send('electLeaders', { topicPartitions })).replicaElectionResults
+  assert.ok(['OK', 'ELECTION_NOT_NEEDED'].includes(nameOfCode(partitionResult[0].errorCode)))
+  assert.is(nodeIdOf((await peers[0].log('r').status()).state[0].leader), first)
+  assert.is(await assign([first]), 'INVALID_REPLICA_ASSIGNMENT')
   assert.is(await alter(admin, 'broker', String(first), { 'leader.replication.throttled.rate': null }), 'OK')
   const counts = async () => (await replicasOf(admin)).map(({ length }) => length).join()
   await until(async () => (await counts()) === '3,1', 30_000, 'three replicas of one partition')

@@ -33,14 +33,12 @@ function begin() {
       memory,
       served,
       unnamed: new Set(),
-      disk: { isFull: false },
-      broker: { report, connections: { open: new Set() } },
+      broker: { report, pressure: {}, connections: { open: new Set() } },
       onClosed() {},
     }
     const connection = new ClientConnection(parts, () => ({
       onData() {},
       onRoom: () => told.push('room'),
-      onBlocked() {},
       onForced: () => told.push('forced'),
       onClosed() {},
       renew() {},

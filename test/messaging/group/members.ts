@@ -46,7 +46,14 @@ export async function place() {
     }
     const parts = {
       me: peerIdOf(key.publicKey),
-      topics: { append, latest: () => async () => {}, meet: async () => {}, strangers: () => [], behindMs: () => 0 },
+      topics: {
+        append,
+        latest: () => async () => {},
+        meet: async () => {},
+        strangers: () => [],
+        behindMs: () => 0,
+        restoring: () => undefined,
+      },
       placement: { carry: (topic: TopicName) => store.open(topic), drop: () => {}, held: () => [] },
       sync: {
         friends: () => [],

@@ -246,6 +246,7 @@ export class Machine {
       roundTripMs: () => 0,
       foundingVoters: () => [this.id],
       mayTransfer: () => true,
+      isPreferred: () => false,
       key: this.key,
       log,
       clock: {
@@ -289,6 +290,7 @@ export class Machine {
       send: (to, message) => cluster.send(this, to, message),
       isAlive: (replica) => cluster.hears(this, replica),
       isLeaving: () => false,
+      isLowOnDisk: () => false,
       ranked: (replicas) => [...replicas].sort(),
       desiredVoters: (voters) => cluster.desiredVoters(this, voters),
       witnesses: () => undefined,

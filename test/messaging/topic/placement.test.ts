@@ -68,6 +68,7 @@ function placementOver(
     bytesMax,
     onCarrying: () => events.push('carrying'),
     onReleased: () => undefined,
+    placedOf: () => undefined,
     onLimit: (limit) => {
       events.push(limit)
       return () => events.push(`end of ${limit}`)

@@ -65,10 +65,13 @@ test('friends store a batch while its author does, and the author gets it from t
     assert.is((await slow).copies, 1, 'the friend said that it has it before')
     heal()
 
+    author.disk.spendReserve(Number.POSITIVE_INFINITY)
     author.disk.capacity = author.disk.used
     assert.is(await codeOf(publish('refused')), 'StorageFull')
     assert.ok(await world.until(async () => (await recordsOf(there)) === 3, 500))
     author.disk.capacity = Number.POSITIVE_INFINITY
+    // The watermark lifts when the peer next measures its disk.
+    await world.sleep(1_000)
     await publish('last')
     assert.ok(await world.until(async () => (await recordsOf(here)) === 4, 30_000))
     assert.is(await recordsOf(there), 4)

@@ -1,10 +1,11 @@
 /** All routes of the local API. The client imports only types from this folder. */
 import type { z } from 'zod'
 import { accessApi } from './access.ts'
-import type { Answers } from './definition.ts'
+import type { Answers, SocketDefinition } from './definition.ts'
 import { exchangeApi } from './exchange.ts'
 import { logApi } from './log.ts'
 import { monitorApi } from './monitor.ts'
+import { on, onGroup, readsSubjects, sendsTo } from './need.ts'
 import { pageApi } from './page.ts'
 import { peerApi } from './peer.ts'
 import { queueApi } from './queue.ts'
@@ -41,18 +42,47 @@ export type Answer<R extends Route> = Api[R] extends { answers: Answers<infer T>
 /** The routes that answer with a `T`. */
 export type RouteOf<T> = { [R in Route]: Answer<R> extends T ? R : never }[Route]
 
-/** The summary of each WebSocket. `frame.ts` has their messages. */
+/** The WebSockets. `frame.ts` has their messages. */
 export const sockets = {
-  '/v1/publish': 'Publishes a stream of records.',
-  '/v1/subscribe': 'Delivers the records of a topic, or of all topics that match a pattern.',
-  '/v1/consume':
-    'Consumes as a member of a group, or from a queue. Send `taken` before you process a record, because a delivery counts as an attempt only if the record was taken. If a client never sends `taken`, its deliveries count unless it still answers pings.',
-  '/v1/subject/subscribe': 'Delivers the messages of the subjects that match a filter.',
-  '/v1/log/appends': 'Appends a stream of records to logs.',
-  '/v1/log/read': 'Delivers the records of a log, in order within each partition.',
-  '/v1/respond': 'Registers a responder, which receives requests and sends replies.',
-  '/v1/events': 'Streams the events of the peer.',
-  '/v1/group-events': 'Streams the events of a group.',
-}
+  '/v1/publish': {
+    summary: 'Publishes a stream of records.',
+    needs: on('write', 'topic'),
+    records: sendsTo('topic'),
+  },
+  '/v1/subscribe': {
+    summary: 'Delivers the records of a topic, or of all topics that match a pattern.',
+    needs: on('read', 'topic'),
+  },
+  '/v1/consume': {
+    summary:
+      'Consumes as a member of a group, or from a queue. Send `taken` before you process a record, because a delivery counts as an attempt only if the record was taken. If a client never sends `taken`, its deliveries count unless it still answers pings.',
+    needs: onGroup('read'),
+  },
+  '/v1/subject/subscribe': {
+    summary: 'Delivers the messages of the subjects that match a filter.',
+    needs: readsSubjects,
+  },
+  '/v1/log/appends': {
+    summary: 'Appends a stream of records to logs.',
+    needs: on('write', 'log'),
+    records: sendsTo('log'),
+  },
+  '/v1/log/read': {
+    summary: 'Delivers the records of a log, in order within each partition.',
+    needs: on('read', 'log'),
+  },
+  '/v1/respond': {
+    summary: 'Registers a responder, which receives requests and sends replies.',
+    needs: on('read', 'topic'),
+  },
+  '/v1/events': {
+    summary: 'Streams the events of the peer.',
+    needs: 'read-only',
+  },
+  '/v1/group-events': {
+    summary: 'Streams the events of a group.',
+    needs: onGroup('read'),
+  },
+} satisfies Record<string, SocketDefinition>
 
 export type SocketPath = `${keyof typeof sockets}${'' | `?${string}`}`

@@ -1,16 +1,28 @@
 /** The definition of a route. The server's checks, the OpenAPI description and the client's types derive from it. */
 import { z } from 'zod'
+import type { Need, Permit, Rule } from './need.ts'
 
 export interface Definition {
   summary: string
+  needs: Need
+  /** Set for a POST request that only reads, or that carries messages. Every other POST is logged as a change. */
+  isRoutine?: boolean
+  /** Reduces the answer for a user who sees only some namespaces. */
+  shows?(answer: never, permit: Permit): unknown
   query?: z.ZodType
   body?: z.ZodType
   /** Without this field, the response is `{}`. */
   answers?: Answers<unknown>
   /** Content type. Default: JSON. */
   type?: string
-  /** A public route needs no token. */
-  isPublic?: boolean
+}
+
+export interface SocketDefinition {
+  summary: string
+  /** A rule applies to the first message, and again whenever the user's permissions change. */
+  needs: Need
+  /** Applies to the header of each binary message, merged into the first message. Without it, they are refused. */
+  records?: Rule
 }
 
 export type Definitions = Record<`${'GET' | 'POST'} /${string}`, Definition>

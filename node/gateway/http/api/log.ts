@@ -19,6 +19,7 @@ import type { DeadLettersJson } from '../record-json.ts'
 import type { Found, Range } from '../scan.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
+import { all, on, onAny, seenBy, sendsTo } from './need.ts'
 import { scanQuery, whole } from './topic.ts'
 
 const logRef = z.strictObject({ log: z.string() })
@@ -65,45 +66,67 @@ const logQuery = scanQuery.extend({ log: z.string(), partition: whole.default(0)
 
 type LogRecordJson = Omit<LogRecord<string>, 'key'> & { key?: string | undefined }
 
+const bindsLog = all(
+  on('read', 'log'),
+  onAny('write', 'queue'),
+  onAny('write', 'exchange'),
+  ({ exchange, route }, permit) => {
+    if (exchange !== undefined) permit.requireRoute('write', exchange, route)
+  },
+)
+
 export const logApi = {
   'GET /v1/logs': {
     summary: 'Lists all known logs.',
+    needs: 'login',
+    shows: seenBy('name'),
     answers: answer<LogSummary[]>('LogSummary[]'),
   },
   'POST /v1/log/create': {
     summary:
       'Creates a log on all peers. Succeeds if the log exists with the same settings, and fails if the settings differ.',
+    needs: on('configure', 'log'),
     body: createBody,
   },
   'POST /v1/log/append': {
     summary:
       'Appends one record, and responds when a quorum has it on disk. With `expect`, the append succeeds only if that is the last offset of the key, or of the partition if there is no key. `null` expects no earlier record.',
+    needs: sendsTo('log'),
+    isRoutine: true,
     body: appendBody,
     answers: answer<LogPlace>('LogPlace'),
   },
   'POST /v1/log/append-many': {
     summary:
       'Appends records with base64 values. The append is atomic within each partition. With `atomic`, it fails unless all records fit into one batch of one partition.',
+    needs: sendsTo('log'),
+    isRoutine: true,
     body: appendManyBody,
     answers: answer<{ appended: number }>('{ appended }'),
   },
   'POST /v1/log/recover': {
     summary: 'Recovers partitions that have permanently lost their quorum, from the most complete surviving replica.',
+    needs: 'administrator',
     body: logRef.extend({ dryRun: z.boolean().optional() }),
     answers: answer<RecoveredPartition[]>('RecoveredPartition[]'),
   },
   'POST /v1/log/latest': {
     summary: 'Returns the newest record with a key. With `linearizable`, a quorum of the voters confirms the result.',
+    needs: on('read', 'log'),
+    isRoutine: true,
     body: logRef.extend({ key: z.string(), linearizable: z.boolean().optional(), timeoutMs: z.number().optional() }),
     answers: answer<{ record?: LogRecordJson }>('{ record }, with its value as base64, or {} if there is none'),
   },
   'POST /v1/log/settings': {
     summary: 'Returns the retention and compaction settings of a log.',
+    needs: on('see', 'log'),
+    isRoutine: true,
     body: logRef,
     answers: answer<LogKeeping>('{ retention, compact }'),
   },
   'POST /v1/log/configure': {
     summary: 'Changes the retention and compaction settings of a log. Omitted settings are not changed.',
+    needs: on('configure', 'log'),
     body: logRef.extend({
       settings: given<LogChange>(),
       codec,
@@ -112,48 +135,59 @@ export const logApi = {
   },
   'GET /v1/log': {
     summary: 'Returns the leader, the voters and the replicas of each partition of a log.',
+    needs: on('see', 'log'),
     query: logRef,
     answers: answer<LogStatus>('LogStatus'),
   },
   'GET /v1/log/group': {
     summary: 'Returns the members and the progress of a group on a log.',
+    needs: on('see', 'log'),
     query: groupRef,
     answers: answer<LogGroupStatus>('LogGroupStatus'),
   },
   'POST /v1/log/group/seek': {
     summary: 'Moves a group on a log to another position, in one partition or in all partitions.',
+    needs: on('read', 'log'),
     body: groupRef.extend({ to: positionOf<StartPosition>(), partition: z.int().optional() }),
   },
   'POST /v1/log/group/delete': {
     summary: 'Deletes a group on a log.',
+    needs: on('configure', 'log'),
     body: groupRef,
   },
   'POST /v1/log/group/dead': {
     summary: 'Returns the dead letters of a group on a log without removing them.',
+    needs: all(on('read', 'log'), onAny('read', 'deadLetter')),
+    isRoutine: true,
     body: deadBody,
     answers: answer<DeadLettersJson>('{ records }, each with its value as base64 and the topic that it is on'),
   },
   'POST /v1/log/group/redrive': {
     summary:
       'Redelivers the dead letters of a group on a log to that group. Other readers of the log are not affected.',
-    body: deadBody,
+    needs: all(on('read', 'log'), on('write', 'log'), onAny('read', 'deadLetter')),
+    body: deadBody.extend({ ids: z.array(z.string()).optional() }),
     answers: answer<{ count: number }>('{ count }'),
   },
   'POST /v1/log/grow': {
     summary: 'Adds partitions to a log, until the log has `partitions` of them.',
+    needs: on('configure', 'log'),
     body: logRef.extend({ partitions: z.number() }),
   },
   'POST /v1/log/terminate': {
     summary: 'Makes a log refuse all further records, and returns the end offset of each partition.',
+    needs: on('configure', 'log'),
     body: logRef,
     answers: answer<{ ends: number[] }>('{ ends }'),
   },
   'POST /v1/log/trim': {
     summary: 'Removes the records before an offset from one partition of a log.',
+    needs: on('configure', 'log'),
     body: logRef.extend({ partition: z.int().optional(), before: z.number() }),
   },
   'POST /v1/log/bind': {
     summary: "Sends a log's records to a queue or an exchange. `from` is `earliest`, `latest` or a time in ms.",
+    needs: bindsLog,
     body: targetBody.extend({
       route: z.string().optional(),
       from: z.union([z.enum(['earliest', 'latest']), z.number()]).optional(),
@@ -161,14 +195,17 @@ export const logApi = {
   },
   'POST /v1/log/unbind': {
     summary: 'Removes the binding from a log to a queue or an exchange.',
+    needs: bindsLog,
     body: targetBody,
   },
   'POST /v1/log/delete': {
     summary: 'Deletes a log on all peers.',
+    needs: on('configure', 'log'),
     body: logRef,
   },
   'GET /v1/log/records': {
     summary: 'Returns records of one partition of a log. The filters and the paging are those of `/v1/records`.',
+    needs: on('read', 'log'),
     query: logQuery,
     answers: answer<Found<ShownLogRecord> & Range>('{ records, next, looked, lookedTo, startOffset, endOffset }'),
   },

@@ -14,6 +14,7 @@ import type { Failure } from '../failures.ts'
 import type { QueueRecordJson } from '../record-json.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
+import { all, isEmpty, onAny, onQueue, sendsTo } from './need.ts'
 
 const options = given<Omit<QueueOptions, 'codec'>>()
 const queueRef = z.strictObject({ queue: z.string(), options })
@@ -31,7 +32,11 @@ const settleBody = queueRef.extend({
   act: z.enum(['ack', 'nack', 'reject', 'extend', 'release']),
   ms: z.number().optional(),
 })
-const redriveBody = queueRef.extend({ max: z.number().optional(), to: z.string().optional() })
+const redriveBody = queueRef.extend({
+  max: z.number().optional(),
+  to: z.string().optional(),
+  ids: z.array(z.string()).optional(),
+})
 const purgeBody = queueRef.extend({ keepInFlight: z.boolean().optional() })
 const browseBody = queueRef.extend({
   max: z.number().default(browseMax),
@@ -67,11 +72,15 @@ export interface BrowsedJson {
 
 export const queueApi = {
   'GET /v1/queues': {
-    summary: 'Lists all known queues without opening them.',
+    summary: 'Lists the first 1,000 queues, or the queue `name`, without opening them. `/v1/inventory` has all queues.',
+    needs: 'login',
+    query: z.object({ name: z.string().optional() }),
     answers: answer<QueueSummary[]>('QueueSummary[]'),
   },
   'POST /v1/queue/receive': {
     summary: 'Receives up to `max` messages. If the queue is empty, waits for up to `waitMs`.',
+    needs: onQueue('read'),
+    isRoutine: true,
     query: receiveQuery,
     body: receiveBody,
     answers: answer<{ records: QueueRecordJson[] } | Uint8Array>(
@@ -80,6 +89,8 @@ export const queueApi = {
   },
   'POST /v1/queue/ack': {
     summary: 'Acknowledges the messages with these receipts.',
+    needs: onQueue('read'),
+    isRoutine: true,
     body: ackBody,
     answers: answer<{ failed: { receipt: string; failure: Failure }[] }>(
       '{ failed }, each with its receipt and the failure',
@@ -87,57 +98,78 @@ export const queueApi = {
   },
   'POST /v1/queue/settle': {
     summary: 'Calls `ack`, `nack`, `reject`, `extend` or `release` for the message with this receipt.',
+    needs: onQueue('read'),
+    isRoutine: true,
     body: settleBody,
   },
   'POST /v1/queue/browse': {
     summary: 'Returns messages of a queue without consuming them.',
+    // The command line opens a queue by browsing no messages.
+    needs: (input, permit) => onQueue(input.max === 0 ? 'see' : 'read')(input, permit),
+    isRoutine: true,
     body: browseBody,
     answers: answer<BrowsedJson>(
       '{ records, next }, each with its value as base64. `next` is the offset of the next page, if there may be one',
     ),
   },
   'POST /v1/queue/redrive': {
-    summary: 'Moves the dead letters of a queue back to that queue, or to the queue `to`.',
+    summary:
+      'Moves the dead letters of a queue back to that queue, or to the queue `to`. `ids` chooses some, each as `FEED/INDEX`.',
+    needs: all(onQueue('read'), ({ queue, to = queue }, permit) => permit.require('write', to)),
     body: redriveBody,
     answers: answer<{ count: number }>('{ count }'),
   },
   'POST /v1/queue/purge': {
     summary: 'Removes all messages from a queue. With `keepInFlight`, messages that are in flight remain.',
+    needs: onQueue('read'),
     body: purgeBody,
     answers: answer<{ count: number }>('{ count }'),
   },
   'POST /v1/queue/configure': {
     summary: 'Changes the rules that are named in `change`, and returns all rules of the queue.',
+    needs: all(onAny('write', 'deadLetterExchange', 'change'), (input, permit) =>
+      onQueue(isEmpty(input.change) ? 'see' : 'configure')(input, permit),
+    ),
     body: queueRef.extend({ change: given<QueueRulesChange>().default({}) }),
     answers: answer<QueueRules>('QueueRules'),
   },
   'POST /v1/queue/migrate': {
     summary: 'Starts to move a classic queue to a log. Repeat the request until `isDone` is true.',
+    needs: onQueue('configure'),
     body: queueRef,
     answers: answer<{ moved: number; isDone: boolean }>('{ moved, isDone }'),
   },
   'POST /v1/queue/room': {
     summary: 'Reports whether a queue with a length limit and `reject-publish` accepts another message.',
+    needs: onQueue('write'),
+    isRoutine: true,
     body: queueRef,
     answers: answer<{ hasRoom: boolean }>('{ hasRoom }'),
   },
   'POST /v1/queue/mark': {
     summary: 'Marks a topic as a queue without opening it. Call this after sending to a queue through `/v1/publish`.',
+    needs: onQueue('write'),
+    isRoutine: true,
     body: queueRef.pick({ queue: true }),
     answers: answer<object>('{}'),
   },
   'POST /v1/queue/stats': {
     summary: 'Counts the ready, in-flight and delayed messages and the dead letters of a queue.',
+    needs: onQueue('see'),
+    isRoutine: true,
     body: queueRef,
     answers: answer<QueueStats>('QueueStats'),
   },
   'POST /v1/queue/send': {
     summary: 'Sends one message to a queue.',
+    needs: all(onQueue('write'), sendsTo('queue')),
+    isRoutine: true,
     body: sendBody,
     answers: answer<Receipt>('Receipt'),
   },
   'POST /v1/queue/move': {
     summary: 'Moves up to `max` ready messages to another queue. Repeat the request until the count is 0.',
+    needs: all(onQueue('read'), onQueue('write', 'to')),
     body: moveBody,
     answers: answer<{ count: number }>('{ count }'),
   },

@@ -1,8 +1,10 @@
 /** Defines the routes for subjects. */
 import { z } from 'zod'
 import type { SubjectBinding, SubjectSubscriber, SubjectValue } from '../../../base/types.ts'
+import { defaultNamespace } from '../../../base/wire/namespace.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions } from './definition.ts'
+import { all, onNamed, readsSubjects, seesNamespace } from './need.ts'
 
 const inNamespace = z.strictObject({ namespace: z.string().optional() })
 const bindBody = inNamespace.extend({ queue: z.string(), filter: z.string(), where: z.string().optional() })
@@ -20,34 +22,43 @@ const publishBody = publishedValue(
 export const subjectApi = {
   'POST /v1/subject/publish': {
     summary: 'Publishes a message to a subject. The value is text or base64.',
+    needs: all(onNamed('write', 'subject'), ({ namespace }, permit) => permit.spend(namespace ?? defaultNamespace)),
+    isRoutine: true,
     body: publishBody,
   },
   'POST /v1/subject/retained': {
     summary: 'Returns the retained values that match a filter. The values are base64.',
+    needs: readsSubjects,
+    isRoutine: true,
     body: inNamespace.extend({ filter: z.string(), max: z.number().optional() }),
     answers: answer<SubjectValue<string>[]>('SubjectValue[]'),
   },
   'GET /v1/subject/subscribers': {
     summary: 'Lists the durable subscribers of subjects, including the sessions of MQTT clients.',
+    needs: seesNamespace,
     query: inNamespace,
     answers: answer<SubjectSubscriber[]>('SubjectSubscriber[]'),
   },
   'POST /v1/subject/delete-subscriber': {
     summary: 'Deletes a durable subscriber of subjects on all peers.',
+    needs: all(readsSubjects, onNamed('configure', 'name')),
     body: inNamespace.extend({ name: z.string() }),
     answers: answer<{ deleted: boolean }>('{ deleted }'),
   },
   'GET /v1/subject/bindings': {
     summary: 'Lists the bindings of queues to subjects.',
+    needs: seesNamespace,
     query: inNamespace,
     answers: answer<SubjectBinding[]>('SubjectBinding[]'),
   },
   'POST /v1/subject/bind': {
     summary: 'Leads the messages that match a filter into a queue.',
+    needs: all(readsSubjects, onNamed('write', 'queue')),
     body: bindBody,
   },
   'POST /v1/subject/unbind': {
     summary: 'Removes the binding of a queue to a filter, if there is one.',
+    needs: all(readsSubjects, onNamed('write', 'queue')),
     body: bindBody,
   },
 } satisfies Definitions

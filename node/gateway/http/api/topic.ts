@@ -15,6 +15,7 @@ import type { DeadLettersJson } from '../record-json.ts'
 import type { ShownRecords } from '../search.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
+import { all, on, onAny, onGroup, seenBy, sendsTo } from './need.ts'
 
 export const whole = z.coerce.number().int().min(0)
 
@@ -72,25 +73,31 @@ const requestBody = z.strictObject({
 export const topicApi = {
   'POST /v1/topic/settings': {
     summary: 'Returns the settings of a topic, which all peers share.',
+    needs: on('see', 'topic'),
+    isRoutine: true,
     body: topicRef,
     answers: answer<TopicSettings>('TopicSettings'),
   },
   'POST /v1/topic/configure': {
     summary: 'Changes the settings of a topic, and creates the topic if necessary. Omitted settings stay unchanged.',
+    needs: on('configure', 'topic'),
     body: configureBody,
     answers: answer<TopicSettings>('TopicSettings'),
   },
   'POST /v1/topic/delete': {
     summary: 'Deletes a topic or queue on all peers, with its records and groups.',
+    needs: on('configure', 'topic'),
     body: topicRef,
   },
   'POST /v1/subscription/delete': {
     summary: 'Deletes a named subscription on all peers.',
+    needs: on('read', 'topic'),
     body: topicRef.extend({ name: z.string() }),
   },
   'GET /v1/records': {
     summary:
       'Returns records of a topic, in the order in which this peer stored them or newest first. `key`, `header` (NAME or NAME=VALUE) and `text` (a part of the value) filter the records.',
+    needs: on('read', 'topic'),
     query: recordsQuery,
     answers: answer<ShownRecords>(
       '{ records, next, looked, lookedTo, startOffset, endOffset }: for the next page, pass `next` as `offset`, or as `before` if the order is `newest`. `lookedTo` is the time of the last scanned record',
@@ -98,44 +105,58 @@ export const topicApi = {
   },
   'POST /v1/records': {
     summary: 'Publishes one record.',
+    needs: sendsTo('topic'),
+    isRoutine: true,
     body: publishBody,
     answers: answer<Receipt>('Receipt'),
   },
   'GET /v1/subscriptions': {
     summary: 'Lists the named subscriptions of a topic, each with its approximate number of unacknowledged records.',
+    needs: on('see', 'topic'),
     query: z.strictObject({ topic: z.string() }),
     answers: answer<SubscriptionSummary[]>('{ name, lag }[]. `lag` is missing if this peer does not store the topic'),
   },
   'GET /v1/groups': {
     summary: 'Lists the consumer groups of one topic, or of all topics.',
+    needs: onAny('see', 'topic'),
+    shows: seenBy('topic'),
     query: groupsQuery,
     answers: answer<GroupSummary[]>('GroupSummary[]'),
   },
   'POST /v1/group': {
     summary: 'Returns the settings, members and lag of one group, as this peer knows them.',
+    needs: onGroup('see'),
+    isRoutine: true,
     body: groupOpening,
     answers: answer<GroupStatus>('GroupStatus'),
   },
   'POST /v1/group/seek': {
     summary: 'Moves a group to a position.',
+    needs: onGroup('read'),
     body: groupSeek,
   },
   'POST /v1/group/delete': {
     summary: 'Deletes a group on all peers.',
+    needs: onGroup('configure'),
     body: groupOpening,
   },
   'POST /v1/group/dead': {
     summary: 'Returns the dead letters of a group without removing them.',
+    needs: onGroup('read'),
+    isRoutine: true,
     body: limitedOpening,
     answers: answer<DeadLettersJson>('{ records }, each with its value as base64 and the name of its topic'),
   },
   'POST /v1/group/redrive': {
     summary: 'Sends the dead letters of a group back to that group. Other readers of the topic do not receive them.',
-    body: limitedOpening,
+    needs: all(onGroup('read'), on('write', 'topic')),
+    body: limitedOpening.extend({ ids: z.array(z.string()).optional() }),
     answers: answer<{ count: number }>('{ count }'),
   },
   'POST /v1/request': {
     summary: 'Sends a request to one responder of a topic, and returns the reply. Values are base64.',
+    needs: sendsTo('topic'),
+    isRoutine: true,
     body: requestBody,
     answers: answer<{ value: string }>('{ value }'),
   },

@@ -12,6 +12,7 @@ export function accessHandlers(peer: Peer): Handlers<typeof accessApi> {
       peer.users.setPassword(name, password, options),
     'POST /v1/users/set-administrator': ({ body: { name, administrator } }) =>
       peer.users.setAdministrator(name, administrator),
+    'POST /v1/users/set-read-only': ({ body: { name, readOnly } }) => peer.users.setReadOnly(name, readOnly),
     'POST /v1/users/set-rights': ({ body: { name, namespace, ...rights } }) =>
       peer.users.setRights(name, namespace, rights),
     'POST /v1/users/clear-rights': ({ body: { name, namespace } }) => peer.users.clearRights(name, namespace),

@@ -37,8 +37,8 @@ export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
     'POST /v1/log/group/delete': ({ body: { log, group } }) => broker.log(log).group(group).delete(),
     'POST /v1/log/group/dead': async ({ body: { max, ...group } }) =>
       deadLettersJsonOf(await groupOf(group).deadLetters({ ...(max !== undefined && { max }) })),
-    'POST /v1/log/group/redrive': async ({ body: { max, ...group } }) => ({
-      count: await groupOf(group).redrive({ ...(max !== undefined && { max }) }),
+    'POST /v1/log/group/redrive': async ({ body: { max, ids, ...group } }) => ({
+      count: await groupOf(group).redrive({ ids, ...(max !== undefined && { max }) }),
     }),
     'POST /v1/log/grow': ({ body }) => broker.log(body.log).grow(body.partitions),
     'POST /v1/log/terminate': ({ body }) => broker.log(body.log).terminate(),

@@ -9,9 +9,11 @@ import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Rules } from '../../../broker/queue-catalog.ts'
 import { brokerOf } from '../../contract.ts'
 import type { LogGroupJson, pageApi } from '../api/page.ts'
+import { badRequest } from '../failures.ts'
+import { tokenOf } from '../guard.ts'
 import type { History } from '../history.ts'
+import type { ApiLogins } from '../logins.ts'
 import type { Handlers } from '../route.ts'
-import { linkOf, type Sessions } from '../session.ts'
 
 /**
  * How long to wait for the status of a group on a log. A log without a quorum cannot report that status, and must not
@@ -19,11 +21,17 @@ import { linkOf, type Sessions } from '../session.ts'
  */
 const groupStatusMs = 2_000
 
-export function pageHandlers(peer: Peer, sessions: Sessions, history: History): Handlers<typeof pageApi> {
+export function pageHandlers(peer: Peer, logins: ApiLogins, history: History): Handlers<typeof pageApi> {
   return {
-    'POST /v1/link': () => ({ path: linkOf(sessions) }),
-    'POST /v1/session': ({ body: { word } }) => {
-      const token = sessions.redeem(word)
+    'POST /v1/link': ({ request: { raw, apiCaller } }) => ({ path: logins.link(raw, apiCaller) }),
+    'POST /v1/session/end': ({ request: { raw } }) => logins.sessionsOf(raw).end(tokenOf(raw.headers)),
+    'GET /v1/whoami': ({ request: { apiCaller } }) => ({ user: apiCaller.account?.name, level: apiCaller.level }),
+    'POST /v1/session': async ({ body, request: { raw } }) => {
+      const sessions = logins.sessionsOf(raw)
+      const token =
+        'word' in body
+          ? sessions.redeem(body.word)
+          : sessions.begin(await logins.logIn(raw, { name: body.user, password: body.password }))
       if (token !== undefined) return { token }
       const sentence = 'the link was used already, or belongs to another peer: `grapevine open` creates a new link'
       throw new GrapevineError('ApiFailed', sentence, { status: 401 })
@@ -39,6 +47,12 @@ export function pageHandlers(peer: Peer, sessions: Sessions, history: History): 
       const groups = await Promise.all(logs.flatMap((log) => log.groups.map((name) => groupOf(peer, log.name, name))))
       history.addLogs({ logs, groups })
       return { logs, groups }
+    },
+    'POST /v1/connection/close': async ({ body }) => {
+      const { connections } = brokerOf(peer, 'api')
+      const found = (await connections.list()).find((each) => each.peer === body.peer && each.name === body.name)
+      if (found === undefined || !(await connections.close(found, 'Closed by an operator')))
+        throw badRequest('the connection has ended, or its peer does not answer')
     },
     'GET /v1/queue/rules': async ({ query }) => rulesOf(peer, query.queue),
   }

@@ -1,6 +1,7 @@
 /** Handles the routes for queues. */
 import type { FastifyReply } from 'fastify'
 import { limits } from '../../../base/limits.ts'
+import { namespaceOf } from '../../../base/wire/namespace.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Served } from '../../served.ts'
 import type { queueApi } from '../api/queue.ts'
@@ -18,10 +19,11 @@ const partRecords = 100
 export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeof queueApi> {
   const queueOf = ({ queue, options }: Body<'POST /v1/queue/stats'>) => broker.queue(queue, options)
   return {
-    'GET /v1/queues': () => broker.peer.queues(),
+    'GET /v1/queues': ({ query, request: { apiCaller } }) =>
+      broker.queues((name) => name === (query.name ?? name) && apiCaller.sees(namespaceOf(name))),
     'POST /v1/queue/receive': async ({ query, body, request, reply }) => {
       const { max, waitMs, runs, where } = body
-      const connection = served.connectionOf(request.raw)
+      const connection = served.connectionOf(request.raw, request.apiCaller.account?.name)
       const hangUp = hangUpSignal(reply)
       connection.wait(1)
       const asked = { max, waitMs, runs, where, signal: hangUp }
@@ -66,7 +68,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       return { records: shown.map(jsonOf), ...(last && mayBeMore && { next: last.offset + 1 }) }
     },
     'POST /v1/queue/redrive': async ({ body }) => ({
-      count: await queueOf(body).redrive({ max: body.max, to: body.to }),
+      count: await queueOf(body).redrive({ max: body.max, to: body.to, ids: body.ids }),
     }),
     'POST /v1/queue/purge': async ({ body }) => ({
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }),
@@ -115,7 +117,7 @@ function receivedJsonOf(record: BrokerRecord): QueueRecordJson {
 async function move(broker: ApiBroker, { queue, options, to, max }: Body<'POST /v1/queue/move'>): Promise<number> {
   if (to === queue) throw badRequest('a queue cannot be moved to itself')
   const from = broker.queue(queue, options)
-  const settings = (await broker.peer.queues()).find(({ name }) => name === to)?.settings
+  const settings = (await broker.queues((name) => name === to))[0]?.settings
   const isFifo = settings?.type === 'key-shared'
   const target = broker.queue(to, { fifo: isFifo, quorum: settings?.quorum ?? false })
   const resend = async (record: BrokerRecord) => {

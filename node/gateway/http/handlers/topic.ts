@@ -20,13 +20,18 @@ export function topicHandlers(broker: ApiBroker): Handlers<typeof topicApi> {
       broker.topic(topic).publish(valueBytes(value, encoding), options),
     'GET /v1/subscriptions': ({ query }) => broker.subscriptions(query.topic),
     'GET /v1/groups': ({ query }) => broker.peer.groups(query.topic),
-    'POST /v1/group': ({ body }) => groupOf(body).status(),
+    'POST /v1/group': async ({ body, request: { apiCaller } }) => {
+      // Asking for the status creates the group, which takes more than the right to see it.
+      const isNew = async () => !(await broker.peer.groups(body.topic)).some(({ name }) => name === body.group)
+      if (!apiCaller.has('administrator') && (await isNew())) apiCaller.require('read', body.topic)
+      return groupOf(body).status()
+    },
     'POST /v1/group/seek': ({ body }) => groupOf(body).seek(body.to),
     'POST /v1/group/delete': ({ body }) => groupOf(body).delete(),
     'POST /v1/group/dead': async ({ body }) =>
       deadLettersJsonOf(await groupOf(body).deadLetters({ ...(body.max !== undefined && { max: body.max }) })),
     'POST /v1/group/redrive': async ({ body }) => ({
-      count: await groupOf(body).redrive({ ...(body.max !== undefined && { max: body.max }) }),
+      count: await groupOf(body).redrive({ ids: body.ids, ...(body.max !== undefined && { max: body.max }) }),
     }),
     'POST /v1/request': async ({ body: { topic, value, timeoutMs, headers } }) => {
       const given = await broker.peer.request<Uint8Array>(topic, Buffer.from(value, 'base64'), {

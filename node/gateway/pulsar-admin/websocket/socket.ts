@@ -74,9 +74,6 @@ export class WebSocketConversation implements Conversation {
     if (this.#state === 'open') this.#endpoint?.onRoom()
   }
 
-  /** The WebSocket API cannot tell a client that it is blocked. */
-  onBlocked(): void {}
-
   onForced(reason: string): void {
     if (this.#state === 'opening') this.#refuse(503, reason)
     else this.#close(closeCodes.goingAway, reason)
@@ -114,7 +111,7 @@ export class WebSocketConversation implements Conversation {
     const name = authorization || isForeignPage ? undefined : client.ends.certifiedName
     const loggingIn =
       name === undefined
-        ? access.logins.logInWithHeader(authorization, remoteHost)
+        ? access.logInWithHeader(authorization, remoteHost)
         : access.logins.logIn({ name, password: undefined }, remoteHost)
     const login = (await loggingIn) ?? refuse(401, 'Authentication required')
     const [, kind = '', domain, namespace = '', local = '', subscription] = pathPattern.exec(pathname) ?? []

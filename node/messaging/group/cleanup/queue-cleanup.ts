@@ -134,7 +134,8 @@ export class QueueCleanup {
     const { group } = watched
     const { placement } = this.#parts
     const [last, isFull] = [log.segmentRanges().at(-1), placement.isFull(log.topic)]
-    const isIdle = (last?.bytes ?? 0) >= limits.queueIdleBytes && watched.idleSweeps >= idleSweepsMax
+    const sweepsMax = this.#parts.isAnyLowOnDisk?.() ? 1 : idleSweepsMax
+    const isIdle = (last?.bytes ?? 0) >= limits.queueIdleBytes && watched.idleSweeps >= sweepsMax
     if (isIdle || (isFull && last?.offset !== last?.nextOffset)) await log.endSegment().catch(expecting(...diskErrors))
     if (log.segmentCount < 2) return
     const { state } = await this.#overviews.observe(controlOf(log.topic, group))

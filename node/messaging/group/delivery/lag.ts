@@ -36,6 +36,8 @@ interface Span {
   /** When the first delay ends, and when the first record expires. */
   dueAt: number
   expiresAt: number
+  /** When the oldest record that is due was sent, or became due. */
+  oldestAt: number
   /** Set if the span is the sum of these shorter spans. */
   parts?: readonly Span[]
 }
@@ -45,6 +47,9 @@ const spanRecords = 4_096
 const partsPerSpan = 32
 
 export class Lag {
+  /** `Span.oldestAt` of the last count, and the time at which that count changes by itself. */
+  oldestAt = Number.POSITIVE_INFINITY
+  changesAt = Number.POSITIVE_INFINITY
   readonly #options: LagOptions
   readonly #open: OpenRecords
   /**
@@ -108,6 +113,8 @@ export class Lag {
     this.#known = shape !== undefined && spans.length > 0 ? { shape, spans: this.#summed(spans), filter } : undefined
     for (const each of spans) addCounts(span, each)
     this.#tally = span.tally
+    this.oldestAt = span.oldestAt
+    this.changesAt = Math.min(span.dueAt, span.expiresAt)
     return span.lags
   }
 
@@ -142,7 +149,16 @@ export class Lag {
 
   #spanAt(from: number): Span {
     const [lags, never] = [new Array<number>(this.#options.slots.count).fill(0), Number.POSITIVE_INFINITY]
-    return { from, to: from, lags, tally: { ...emptyTally }, feeds: new Map(), dueAt: never, expiresAt: never }
+    return {
+      from,
+      to: from,
+      lags,
+      tally: { ...emptyTally },
+      feeds: new Map(),
+      dueAt: never,
+      expiresAt: never,
+      oldestAt: never,
+    }
   }
 
   #holds({ feeds, dueAt, expiresAt }: Span): boolean {
@@ -151,7 +167,7 @@ export class Lag {
     return feeds.entries().every(([feed, { from, to, mark }]) => progress.markOf(feed, from, to) === mark)
   }
 
-  #add(span: Span, { feed, fields: { firstIndex, count } }: SignedHead, open: readonly OpenRecord[]): void {
+  #add(span: Span, { feed, fields: { firstIndex, count, time } }: SignedHead, open: readonly OpenRecord[]): void {
     const { isInFlight, attributesOf } = this.#options
     const { lags, tally } = span
     if (attributesOf !== undefined) this.#cover(span, feed, firstIndex, firstIndex + count)
@@ -161,6 +177,7 @@ export class Lag {
       if (isExpired || isDuplicate) continue
       lags[slot] = (lags[slot] ?? 0) + 1
       if (expires !== undefined) span.expiresAt = Math.min(span.expiresAt, expires)
+      if (!isDelayed) span.oldestAt = Math.min(span.oldestAt, Math.max(time, notBefore))
       const isOut = !isDelayed && isInFlight !== undefined && isInFlight(slot, feed, firstIndex + i)
       if (isDelayed) tally.delayed++
       else if (isOut) tally.inFlight++
@@ -169,7 +186,8 @@ export class Lag {
   }
 }
 
-function addCounts(sum: Span, { lags, tally, dueAt, expiresAt }: Span): void {
+function addCounts(sum: Span, { lags, tally, dueAt, expiresAt, oldestAt }: Span): void {
+  sum.oldestAt = Math.min(sum.oldestAt, oldestAt)
   for (let slot = 0; slot < lags.length; slot++) sum.lags[slot] = (sum.lags[slot] ?? 0) + (lags[slot] ?? 0)
   for (const name of Object.keys(tally) as (keyof Tally)[]) sum.tally[name] += tally[name]
   sum.dueAt = Math.min(sum.dueAt, dueAt)

@@ -37,6 +37,11 @@ export class LocalConsumers {
     return this.active > 0
   }
 
+  /** Whether an active consumer is more than a placeholder. */
+  get isServing(): boolean {
+    return this.#all.values().some((consumer) => consumer.fail !== undefined && !this.#stalled.has(consumer))
+  }
+
   has(consumer: LocalConsumer): boolean {
     return this.#all.has(consumer)
   }

@@ -44,14 +44,13 @@ export class ControlLogCompaction {
     this.#onLost = options.onLost ?? (() => undefined)
   }
 
-  async run(): Promise<void> {
-    if (this.#isRunning || this.#log.bytes <= this.#maxBytes) return
+  async run(maxBytes = this.#maxBytes): Promise<void> {
+    if (this.#isRunning || this.#log.bytes <= maxBytes) return
     this.#isRunning = true
     try {
       await this.#findSnapshots()
       const now = this.#clock.now()
-      if (this.#best !== undefined)
-        await this.#log.retain({ maxBytes: this.#maxBytes, keepFrom: this.#keepFrom(this.#best) }, now)
+      if (this.#best !== undefined) await this.#log.retain({ maxBytes, keepFrom: this.#keepFrom(this.#best) }, now)
       if ((await this.#log.retain({ maxBytes: this.#uncoveredBytesMax }, now)) > 0) this.#onLost()
     } finally {
       this.#isRunning = false

@@ -147,6 +147,8 @@ const message = z.discriminatedUnion('type', [
     listening: z.boolean().optional(),
     consumers: count.min(1).max(limits.groupSharesMax).optional(),
     rests: count.optional(),
+    /** Sent while any peer is low on disk, by a member whose consumers can take over from that peer. */
+    serves: z.boolean().optional(),
     held: slotTerms,
     claims: slotTerms,
     heirs: slotTerms.optional(),

@@ -10,6 +10,8 @@ export class Beating {
   #isAsking = false
   #leaveBy = Number.POSITIVE_INFINITY
   #idle = false
+  /** Whether this member neither holds slots nor borrows, because its disk would not store the records. */
+  isYielding = false
 
   constructor(core: MemberCore) {
     this.#core = core
@@ -18,7 +20,7 @@ export class Beating {
   activate(): void {
     const { parts, options, clock, roster, heartbeat } = this.#core
     this.#core.member.wakeUp()
-    roster.enter(clock.now(), parts.sync.holders(options.control).length > 0)
+    if (!this.isYielding) roster.enter(clock.now(), parts.sync.holders(options.control).length > 0)
     this.#leaveBy = Number.POSITIVE_INFINITY
     if (!heartbeat.isRunning) heartbeat.start()
   }
@@ -33,6 +35,16 @@ export class Beating {
     if (!consumers.isActive && backlog.isIdle) roster.leave()
   }
 
+  #yieldOnFullDisk(now: number): void {
+    const { parts, options, roster, consumers, lastBeats } = this.#core
+    const wasYielding = this.isYielding
+    this.isYielding = roster
+      .active(now)
+      .some((peer) => lastBeats.isServing(peer) && parts.yieldsTo?.(peer, options.topic))
+    if (this.isYielding) roster.leave()
+    else if (wasYielding && consumers.isActive) this.activate()
+  }
+
   beat(): void {
     const { parts, options, clock, roster, state, lastBeats, heartbeat, rest } = this.#core
     const { controlLog, quorumCommit, consumers, sharing, snapshots, reports, receiptLog } = this.#core
@@ -44,6 +56,7 @@ export class Beating {
     if (rest.park(options.settings.quorum || !consumers.isActive)) return
     const now = clock.now()
     this.#suspendStalledConsumers(now)
+    this.#yieldOnFullDisk(now)
     const strangers = parts.topics.strangers(options.control).concat(this.#core.cofounder ?? [])
     // In a group on a topic, a member with more consumers gets more slots. Skip this for a queue, which is the only
     // kind of group that has `attributesOf`. A queue's number of consumers changes with each `receive()` call, and its
@@ -63,6 +76,7 @@ export class Beating {
       type: 'beat' as const,
       ...beat,
       ...rests,
+      ...(parts.isAnyLowOnDisk?.() && consumers.isServing && { serves: true }),
       ...(tails && { tails }),
       ...sharing.beatFields(),
     }

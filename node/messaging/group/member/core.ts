@@ -66,6 +66,9 @@ export interface MemberParts {
   random: Random
   onMisbehaved(peer: PeerId, reason: string): void
   isRemoved?: (peer: PeerId) => boolean
+  /** Whether this peer's disk has refused records of the topic that the other peer has stored. */
+  yieldsTo?: (peer: PeerId, topic: TopicName) => boolean
+  isAnyLowOnDisk?: () => boolean
   onLimit: OnLimit
   newLoadBudget(): LoadBudget
   /** Resolves when the commits that were unfinished at the peer's start have acknowledged their messages. */

@@ -1,4 +1,5 @@
 import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { Dispatcher, type DispatcherOptions } from '../delivery/dispatcher.ts'
@@ -37,6 +38,12 @@ export class Opener {
     this.#core.arriving = parts.sync.settled(topic, arriveMs, 'level')
     const recovery = parts.recovery?.()
     if (recovery !== undefined) this.#core.arriving = Promise.all([this.#core.arriving, recovery])
+    const restoring = topics.restoring(control)?.then(() => controlLog.caughtUp())
+    if (restoring !== undefined)
+      this.#core.arriving = Promise.all([
+        this.#core.arriving,
+        restoring.catch(clock.tasks.reporting('catch up', operatingErrors)),
+      ])
     await topics.meet(control, 'level')
     if (this.#core.failure !== undefined) throw this.#core.failure
     await controlLog.open(messages)

@@ -139,6 +139,7 @@ export class QueueMember {
   borrow(max: number, runs = false): Promise<LoadedRecord[]> | undefined {
     const { options, clock, roster, sharing } = this.#core
     if (options.attributesOf === undefined || !this.#core.isHeard || options.pacing?.isPaused()) return undefined
+    if (this.#core.beating.isYielding) return undefined
     const borrowing = sharing.borrow(max, roster.active(clock.now()), runs)
     if (!this.#isAttended) return borrowing
     return borrowing?.then((lent) => {

@@ -71,10 +71,17 @@ export class PatternGroup<T> implements Group<T> {
     return letters.sort((a, b) => a.time - b.time).slice(0, options.max ?? deadLettersMax)
   }
 
-  async redrive({ max = Number.POSITIVE_INFINITY }: { max?: number } = {}): Promise<number> {
+  async redrive({
+    max = Number.POSITIVE_INFINITY,
+    ids,
+  }: {
+    max?: number
+    ids?: readonly string[] | undefined
+  } = {}): Promise<number> {
     let moved = 0
     for (const dead of await this.#member.deadLetters())
-      if (moved < max) moved += await dead.redrive(max === Number.POSITIVE_INFINITY ? {} : { max: max - moved })
+      if (moved < max)
+        moved += await dead.redrive(max === Number.POSITIVE_INFINITY ? { ids } : { max: max - moved, ids })
     return moved
   }
 

@@ -322,6 +322,12 @@ export class Appender {
     const { log, partition } = this.#options
     if (closure === 'terminated')
       return new GrapevineError('LogTerminated', `log ${log} is terminated, and accepts no more records`, { log })
+    if (closure === 'disk') {
+      const message = `partition ${partition} of log ${log} accepts no records, because its peers are low on disk. Consume or delete messages, or free some space`
+      return pending.sends > 1
+        ? this.#timeout(pending, 'is low on disk')
+        : new GrapevineError('StorageFull', message, { path: log })
+    }
     // The backlog may shrink before the leader receives a later copy of the record, so the outcome is unknown.
     if (pending.sends > 1) return this.#timeout(pending, 'has reached its backlog quota')
     const message = `partition ${partition} of log ${log} has reached its backlog quota. Let its groups catch up, or raise the quota`

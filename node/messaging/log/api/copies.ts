@@ -2,9 +2,8 @@
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { expecting } from '../../../base/tasks.ts'
-import type { TopicName } from '../../../base/types.ts'
+import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Members } from '../../../cluster/members/members.ts'
-import { partitionOf } from '../catalog/entries.ts'
 import type { Logs } from '../logs.ts'
 import type { LeaderCall } from '../transport/leader-calls.ts'
 
@@ -35,15 +34,12 @@ export class Copies {
   wanted(topic: TopicName): number {
     const entry = this.#logs.entries.ofTopic(topic)
     if (entry === undefined) return 1
-    return Math.max(entry.replicas, this.#logs.settings(entry).moreReplicas?.[partitionOf(topic)] ?? 0)
+    return Math.max(entry.replicas, this.#logs.placements.of(topic)?.to.length ?? 0)
   }
 
-  /** The number of members that can store a replica. */
-  get places(): number {
-    return Math.max(
-      this.#members.expectedDisks,
-      this.#members.cards().filter(({ storage }) => storage === 'disk').length,
-    )
+  /** The running members. */
+  get peers(): PeerId[] {
+    return this.#members.cards().map(({ peer }) => peer)
   }
 
   /** Only a voter has links to all other replicas, so any other peer cannot tell before the append. */

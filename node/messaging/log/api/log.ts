@@ -426,9 +426,6 @@ export class PublicLog<T> implements Log<T> {
       const start = known ?? (await this.#logs.reads.startOf(partition, position))
       return { number, partition, next: start, isFirst, rewinds: partition.rewinds.length }
     }
-    // If a reader resumes and `next` lacks a partition, that partition was added meanwhile.
-    const readers = await Promise.all(numbers.map((number) => readerOf(number, next.length > 0 ? 'earliest' : from)))
-    onStart?.(readers.map(({ number, next }) => [number, next]))
     let isOver = false
     const changes = new Wakeup()
     const end = () => {
@@ -436,8 +433,12 @@ export class PublicLog<T> implements Log<T> {
       changes.wake()
     }
     ended.then(end).catch(this.#logs.clock.tasks.reporting('end a read'))
-    const offs = readers.map(({ partition }) => this.#logs.onChange(partition.topic, () => changes.wake()))
+    // Listening also keeps a replica from being deleted after a move.
+    const offs = numbers.map((number) => this.#logs.onChange(logTopicOf(entry.id, number), () => changes.wake()))
     try {
+      // If a reader resumes and `next` lacks a partition, that partition was added meanwhile.
+      const readers = await Promise.all(numbers.map((number) => readerOf(number, next.length > 0 ? 'earliest' : from)))
+      onStart?.(readers.map(({ number, next }) => [number, next]))
       while (!isOver && !this.#logs.isClosed) {
         const changed = changes.next().catch(awaitedElsewhere)
         let isIdle = true

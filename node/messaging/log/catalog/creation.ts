@@ -105,7 +105,7 @@ export class Creation {
    */
   openIfFounder(entry: LogEntry): void {
     for (const topic of topicsOf(entry))
-      if (founderOf(entry, topic) === this.#logs.me)
+      if (founderOf(entry, topic) === this.#logs.me && !this.#logs.replicas.wasShed(topic))
         this.#logs.clock.tasks.run('open a replica', this.#logs.replicas.open(topic), operatingErrors)
   }
 

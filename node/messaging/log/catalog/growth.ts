@@ -10,6 +10,7 @@ import { invalidOption } from '../../../base/validate.ts'
 import type { Claims } from '../../../cluster/claim/claims.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
 import { growthNameOf, type LogEntries, type LogEntry } from './entries.ts'
+import { whyUndecided } from './naming.ts'
 
 export interface GrowthParts {
   readonly entries: LogEntries
@@ -36,7 +37,7 @@ export async function grow(parts: GrowthParts, log: LogEntry, partitions: number
     const result = await claims.claim(name, { value, timeoutMs: limits.confirmTimeoutMs })
     if (result.outcome !== 'won' && result.outcome !== 'lost') {
       const missing = result.outcome === 'unknown' ? [...result.missing] : []
-      const message = `partitions cannot be added to log ${log.name} without a majority of the peers that decide names`
+      const message = `partitions cannot be added to log ${log.name} ${whyUndecided(missing)}`
       throw new GrapevineError('NoMajority', message, { log: log.name, partition: current.partitions, missing })
     }
     await entries.put(name, result.owner.value)

@@ -147,8 +147,7 @@ export class Naming {
       throw new GrapevineError('RegistryFull', message, { entry: name, limit: limits.claimsMax, limitBytes: 0 })
     }
     const missing = [...result.missing]
-    const waited = missing.length > 0 ? ` No response from ${missing.join(', ')}.` : ''
-    const message = `log ${name} cannot be created without a majority of the peers that decide names.${waited} Start the missing peers. If they are permanently lost, run \`grapevine peer delete\` for each of them`
+    const message = `log ${name} cannot be created ${whyUndecided(missing)}`
     throw new GrapevineError('NoMajority', message, { log: name, partition: 0, missing })
   }
 
@@ -161,4 +160,11 @@ export class Naming {
 
 function claimOf(name: TopicName): string {
   return `log/${name}`
+}
+
+/** Ends a sentence about a claim that timed out. */
+export function whyUndecided(missing: readonly string[]): string {
+  if (missing.length === 0)
+    return 'now, because the peers that decide names are busy with competing requests. Try again'
+  return `without a majority of the peers that decide names. No response from ${missing.join(', ')}. Start the missing peers, unless they are only overloaded. If they are permanently lost, run \`grapevine peer delete\` for each of them`
 }

@@ -9,6 +9,7 @@ import { beginning } from './position.ts'
 const folderKey = 'log/folder'
 const promisePrefix = 'log/promised/'
 const basePrefix = 'log/base/'
+const shedPrefix = 'log/shed/'
 
 /** Returns the random id of the data directory, and chooses the id on the first start. */
 export async function folderIdOf(state: StateDb, random: Random): Promise<string> {
@@ -22,6 +23,17 @@ export async function folderIdOf(state: StateDb, random: Random): Promise<string
 export async function* savedPartitions(state: StateDb): AsyncGenerator<TopicName> {
   for await (const key of state.keys({ gte: promisePrefix, lt: `${promisePrefix}\uffff` }))
     yield key.slice(promisePrefix.length) as TopicName
+}
+
+/** Yields the partitions whose replica was deleted after a move. They keep their election state. */
+export async function* shedPartitions(state: StateDb): AsyncGenerator<TopicName> {
+  for await (const key of state.keys({ gte: shedPrefix, lt: `${shedPrefix}\uffff` }))
+    yield key.slice(shedPrefix.length) as TopicName
+}
+
+export function saveShed(state: StateDb, topic: TopicName, isShed: boolean): Promise<void> {
+  const key = `${shedPrefix}${topic}`
+  return isShed ? state.put(key, new Uint8Array(0)) : state.del(key, synced)
 }
 
 export async function readPromise(state: StateDb, topic: TopicName): Promise<Promised> {
@@ -45,5 +57,6 @@ export function baseFilesOf(state: StateDb, topic: TopicName): BaseFiles {
 
 export async function removeState(state: StateDb, topic: TopicName): Promise<void> {
   await state.del(`${promisePrefix}${topic}`)
+  await state.del(`${shedPrefix}${topic}`)
   await baseFilesOf(state, topic).clear('')
 }

@@ -4,8 +4,8 @@
  */
 import { limits } from '../../../base/limits.ts'
 import type { LogSettings, PeerId, TopicName } from '../../../base/types.ts'
-import { evensOut } from '../../../cluster/members/spread.ts'
-import { chooseVoters } from '../../../cluster/members/voters.ts'
+import { evensOut, spread } from '../../../cluster/members/spread.ts'
+import { chooseVoters, type VotersView } from '../../../cluster/members/voters.ts'
 import type { LogsOptions } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { Remotes } from '../transport/remotes.ts'
@@ -27,6 +27,8 @@ interface Needs {
   readonly hasBlocks?: boolean | undefined
   /** Set if the log stores a queue. */
   readonly queue?: object | undefined
+  /** The peers on which an operator has placed the partition. */
+  readonly placed?: readonly PeerId[] | undefined
 }
 
 export class VoterChoice {
@@ -41,7 +43,7 @@ export class VoterChoice {
   desiredVoters(
     topic: TopicName,
     voters: readonly ReplicaId[],
-    { replicas, hasBlocks, queue }: Needs,
+    { replicas, hasBlocks, queue, placed }: Needs,
   ): readonly ReplicaId[] {
     const { hasDisk, members, presence, me, remotes, isThere } = this.#options
     const all = [{ replica: me(), hasDisk }, ...(remotes()?.candidates() ?? [])]
@@ -54,8 +56,10 @@ export class VoterChoice {
       .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
       .filter((replica) => !queue || replica === me() || remotes()?.hasQueues(peerOf(replica)))
     const ranks = presence.ranked(topic, candidates.map(peerOf))
-    candidates.sort((a, b) => ranks.indexOf(peerOf(a)) - ranks.indexOf(peerOf(b)))
-    const desired = chooseVoters({
+    const tierOf = (peer: PeerId) => (members.isLowOnDisk(peer) ? 2 : placed?.includes(peer) ? 0 : 1)
+    const rankOf = (peer: PeerId) => tierOf(peer) * ranks.length + ranks.indexOf(peer)
+    candidates.sort((a, b) => rankOf(peerOf(a)) - rankOf(peerOf(b)))
+    const view: VotersView<ReplicaId> = {
       voters,
       replicas: this.#atLeast(replicas),
       candidates,
@@ -67,9 +71,27 @@ export class VoterChoice {
       // replaced for this reason, because we do not know whether it has a disk.
       isStopgap: (voter) => withDisk.length > 0 && all.some((each) => each.replica === voter && !each.hasDisk),
       departureOf: (voter) => members.departureOf(peerOf(voter)),
-    })
+    }
+    const usual = chooseVoters(view)
+    const desired = (placed && placed.length >= usual.length && this.#placedVoters(view, placed)) || usual
     this.#reachOtherZone(topic, desired.map(peerOf))
     return desired
+  }
+
+  /** Returns the replicas of the placed peers, if all of them are fit to vote and are spread over the zones. */
+  #placedVoters(view: VotersView<ReplicaId>, placed: readonly PeerId[]): readonly ReplicaId[] | undefined {
+    const { members, me, remotes, isThere, reach } = this.#options
+    const { voters, candidates } = view
+    // A leader of an earlier version would not follow the placement.
+    const mayJoin = (replica: ReplicaId) =>
+      !members.isLowOnDisk(peerOf(replica)) && (replica === me() || remotes()?.hasQueues(peerOf(replica)) === true)
+    const chosen = placed.flatMap((peer) => {
+      const replica = candidates.find((each) => peerOf(each) === peer)
+      if (replica !== undefined) return (voters.includes(replica) ? isThere(replica) : mayJoin(replica)) ? replica : []
+      if (members.cardOf(peer) !== undefined && members.departureOf(peer) === undefined) reach(peer)
+      return []
+    })
+    return chosen.length === placed.length && spread(view, chosen) === chosen ? chosen : undefined
   }
 
   /**

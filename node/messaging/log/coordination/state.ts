@@ -4,6 +4,7 @@
  * journal has committed the change. Names of groups and transactions have the form `NAMESPACE/NAME`, where the
  * namespace is URI-encoded.
  */
+
 import { limits } from '../../../base/limits.ts'
 import {
   AssignedGroup,
@@ -23,6 +24,7 @@ import {
 } from './classic-group.ts'
 import { downgraded, upgraded } from './conversion.ts'
 import type { Journal, JournalRecord } from './journal.ts'
+import type { MemberInfo } from './member.ts'
 import { type MemberRef, type PartitionKey, placeOf } from './member.ts'
 import { type CommittedOffset, Offsets, offsetPrefix, type StoredOffset } from './offsets.ts'
 import { CoordinatorRefused, refuse } from './refusal.ts'
@@ -49,7 +51,11 @@ export type StoredGroup = (StoredClassicGroup | StoredAssignedGroup) & { readonl
 
 export interface GroupOnLog {
   readonly group: string
-  readonly members: readonly { readonly peer: string; readonly partitions: readonly PartitionKey[] }[]
+  /** A coordinator of an earlier release gives only `peer` and `partitions`. */
+  readonly members: readonly (Partial<Pick<MemberInfo, 'id' | 'client' | 'host'>> & {
+    readonly peer: string
+    readonly partitions: readonly PartitionKey[]
+  })[]
   readonly offsets: readonly CommittedOffset[]
 }
 
@@ -182,8 +188,8 @@ export class CoordinatorState {
     const isIn = (key: PartitionKey) => key.startsWith(log)
     const groups = [...this.#groups].map(([group, known]) => ({
       group,
-      members: known.group.stored.members.map(({ peer, partitions }) => ({
-        peer,
+      members: known.group.stored.members.map(({ id, client, host, peer, partitions }) => ({
+        ...{ id, client, host, peer },
         partitions: partitions.filter(isIn),
       })),
       offsets: [...this.#offsets.of(group).values()].filter(({ partition }) => isIn(partition)).map(plain),

@@ -4,7 +4,6 @@ import { limits } from '../../../base/limits.ts'
 import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { LogGroupStatus, PeerId, TopicName } from '../../../base/types.ts'
 import { namespaceOf } from '../../../base/wire/namespace.ts'
-import { coordinatorLog, logTopicOf } from '../../../base/wire/topic.ts'
 import { type LogEntry, topicsOf } from '../catalog/entries.ts'
 import { coordinatedNameOf } from '../coordination/coordination.ts'
 import { partitionKeyOf, placeOf } from '../coordination/member.ts'
@@ -77,22 +76,6 @@ export class CoordinatedGroups {
   }
 }
 
-/** Returns the status of each group on each log, if this peer is the coordinator. */
-export async function groupsCoordinatedHere(logs: Logs): Promise<LogGroupStatus[]> {
-  const coordinator = logs.entries.find(coordinatorLog)
-  if (coordinator === undefined || !logs.partition(logTopicOf(coordinator.id, 0))?.isLeading) return []
-  const asking = logs.coordination.ask('groupsOn', { log: '' }, limits.logKnownMs)
-  const { groups = [] } = (await asking.catch(expecting(...coordinatorErrors))) ?? {}
-  const ids = new Set(groups.flatMap(({ offsets }) => offsets.map(({ partition }) => placeOf(partition).log)))
-  const entries = [...ids].flatMap((id) => logs.entries.ofTopic(logTopicOf(id, 0)) ?? [])
-  const statusesOf = async (entry: LogEntry) => {
-    const ranges = await rangesOf(logs, entry)
-    const reading = groups.filter(({ offsets }) => offsets.some(({ partition }) => partition.startsWith(entry.id)))
-    return reading.map((group) => statusOf(entry, group, ranges))
-  }
-  return (await Promise.all(entries.map(statusesOf))).flat()
-}
-
 function rangesOf(logs: Logs, entry: LogEntry): Promise<Range[]> {
   const startOf = (topic: TopicName) =>
     logs.partition(topic)?.start ??
@@ -124,7 +107,7 @@ function statusOf(
   return { log, name: shownNameOf(group), members: holders, partitions, lag }
 }
 
-function shownNameOf(group: string): string {
+export function shownNameOf(group: string): string {
   return coordinatedPrefix + group.slice(group.indexOf('/') + 1)
 }
 

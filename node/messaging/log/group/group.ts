@@ -22,7 +22,7 @@ import { logTopicOf } from '../../../base/wire/topic.ts'
 import { moveToDeadLetters } from '../../group/delivery/dead-letter.ts'
 import { browseMax } from '../../queue/queue.ts'
 import { redrive } from '../../queue/redrive.ts'
-import { checkMax } from '../../queue/settings.ts'
+import { checkIds, checkMax, type RedriveOptions } from '../../queue/settings.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { type LogEntry, topicsOf } from '../catalog/entries.ts'
 import type { Logs } from '../logs.ts'
@@ -209,14 +209,18 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     return dead.backend.browse<T>({ codec: this.#parts.codec, max, isWanted: (headers) => this.#isOurs(headers) })
   }
 
-  async redrive(options: { max?: number } = {}): Promise<number> {
+  async redrive(options: RedriveOptions = {}): Promise<number> {
     const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     const { logs, find } = this.#parts
     const { deadLetter } = this.#settings
     const redriver = new Redriver({ logs, log: this.log, group: this.name, topics: topicsOf(await find()), deadLetter })
     const dead = await logs.deadLettersIn(deadLetter)
     const targetOf = (headers: Headers) => (this.#isOurs(headers) ? redriver.send : undefined)
-    return redrive({ dead, targetOf, original: async () => undefined, lostError: redriver.lostError }, max)
+    return redrive(
+      { dead, targetOf, original: async () => undefined, lostError: redriver.lostError },
+      max,
+      checkIds(options),
+    )
   }
 
   events(): AsyncIterable<GroupEvent> {

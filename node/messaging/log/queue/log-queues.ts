@@ -62,11 +62,6 @@ export class LogQueues implements LogEngine {
     return [...this.catalog.byTopic.values()].map(({ name }) => name).filter((name) => this.has(name))
   }
 
-  /** Returns the queues that this peer leads. */
-  led(): TopicName[] {
-    return Array.from(this.#leaders.values(), ({ queue }) => queue.name)
-  }
-
   create(name: TopicName, kind: Pick<QueueLog, 'isFifo' | 'wasClassic'>): Promise<void> {
     return this.catalog.create(name, kind)
   }

@@ -1,6 +1,7 @@
 /**
  * Decides which records a leader admits: none after the partition was terminated, and none while its backlog is above
- * its quota. Records that the log already has, and the markers that end transactions, always pass.
+ * its quota or disk space is short. Records that the log already has, and the markers that end transactions, always
+ * pass.
  */
 import { blockHeaderOf } from '../../../base/wire/block.ts'
 import type { StoredChain } from '../state/stored-chain.ts'
@@ -9,6 +10,9 @@ import type { Append } from './lead.ts'
 
 /** A partition that has this register accepts no more records. A register is ordered with the records. */
 export const terminatedRegister = 'terminated'
+
+/** `hold` makes the publishers wait. `refuse` and `disk` refuse records, because of the backlog or the disks. */
+export type Blockage = 'refuse' | 'hold' | 'disk'
 
 export interface Verdict {
   readonly admitted: Append
@@ -23,21 +27,22 @@ export class Admission {
   readonly #held = new Set<string>()
 
   /** Returns undefined if all records are admitted. */
-  judge(append: Append, stored: StoredChain, blockage: 'refuse' | 'hold' | undefined): Verdict | undefined {
+  judge(append: Append, stored: StoredChain, blockage: Blockage | undefined): Verdict | undefined {
     const { publisher, floor, items, hasBlocks } = append
     const isTerminated = stored.registers.get(terminatedRegister) !== undefined
     if (!isTerminated && blockage === undefined) {
       if ((items[0]?.number ?? 0) <= floor) this.#held.delete(publisher)
       if (!this.#held.has(publisher)) return undefined
     }
-    const passes = ({ number, record }: Append['items'][number]) =>
+    const passes = ({ number, record, isForced }: Append['items'][number]) =>
+      (blockage === 'disk' && isForced === true) ||
       number < floor ||
       stored.contents.find(publisher, number) !== undefined ||
       (hasBlocks === true && blockHeaderOf(record.value).marker !== undefined)
     const admitted = { ...append, items: items.filter(passes) }
     const others = items.filter((item) => !passes(item))
-    const closure = isTerminated ? 'terminated' : blockage === 'refuse' ? 'backlog' : undefined
-    if (closure !== undefined) return { admitted, refused: others.map(({ number }) => ({ number, closure })) }
+    const closure = isTerminated ? 'terminated' : blockage === 'refuse' ? 'backlog' : blockage === 'disk' && blockage
+    if (closure) return { admitted, refused: others.map(({ number }) => ({ number, closure })) }
     if (others.length > 0) this.#held.add(publisher)
     return { admitted, refused: [] }
   }

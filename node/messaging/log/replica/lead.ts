@@ -418,6 +418,11 @@ export class Lead {
     this.#run()
   }
 
+  /** Call this when a replica that does not vote has deleted its copy. */
+  forget(replica: ReplicaId): void {
+    this.#held.delete(replica)
+  }
+
   onHeld(replica: ReplicaId, seq: number): void {
     if (seq <= this.heldBy(replica)) return
     this.#held.set(replica, seq)

@@ -45,7 +45,7 @@ export class LeaderDuties {
    * and transfers leadership if another voter is better suited.
    */
   tick(lead: Lead): void {
-    const { clock, me, isAlive, isLeaving, send, ranked, desiredVoters } = this.#options
+    const { clock, me, isAlive, isLeaving, isLowOnDisk, send, ranked, desiredVoters } = this.#options
     const now = clock.now()
     const { voters, term } = lead.opening as Opening
     const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
@@ -82,15 +82,20 @@ export class LeaderDuties {
       this.#reelectSelf(lead, desired).catch(this.#options.onFailed)
       return
     }
-    const there = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
-    const first = there.find((voter) => voter === this.sources.main) ?? ranked(there)[0]
+    const staying = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
+    const withRoom = staying.filter((voter) => !isLowOnDisk(voter))
+    const there = withRoom.length > 0 ? withRoom : staying
+    const preferred = there.find((voter) => this.#options.isPreferred(voter))
+    const first = preferred ?? there.find((voter) => voter === this.sources.main) ?? ranked(there)[0]
+    // A preferred leader that has only just returned gets a moment to settle.
+    const leadMsMin = preferred === undefined ? limits.logLeadMsMin : 2 * limits.logVoteMs
     const mustGo = !there.includes(me) && now - this.#invitedAt >= limits.logVoteMs
     if (
       first !== undefined &&
       first !== me &&
-      (mustGo || now - this.leadSince >= limits.logLeadMsMin) &&
+      (mustGo || now - this.leadSince >= leadMsMin) &&
       isCaughtUp(first) &&
-      (isLeaving(me) || this.#options.mayTransfer())
+      (!there.includes(me) || this.#options.mayTransfer(preferred !== undefined))
     ) {
       this.leadSince = this.#invitedAt = now
       send(first, { type: 'invite', term })

@@ -14,6 +14,7 @@ import type { SigningKey } from '../../../base/wire/key.ts'
 import type { Recipients } from '../../../network/sync/broadcast.ts'
 import { FeedWriter } from '../../../storage/feed/writer.ts'
 import { Campaign, type Promised, termsPerRecovery } from '../consensus/campaign.ts'
+import { isMajority } from '../consensus/majority.ts'
 import type { Opening } from '../consensus/opening.ts'
 import type { Position } from '../consensus/position.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
@@ -30,7 +31,7 @@ import type { Register } from '../state/registers.ts'
 import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage, RegisterRequest } from '../transport/message.ts'
 import type { ReplicaCopy } from '../transport/views.ts'
-import { Admission } from './admission.ts'
+import { Admission, type Blockage } from './admission.ts'
 import { type Append, Lead, type OnOutcomes } from './lead.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { Loader } from './loader.ts'
@@ -74,6 +75,10 @@ export interface PartitionOptions {
   readsBlocks(replica: ReplicaId): boolean
   /** Whether the replica's peer is shutting down or is being removed from the cluster. */
   isLeaving(replica: ReplicaId): boolean
+  /** Whether the replica's peer is below its disk's watermark. */
+  isLowOnDisk(replica: ReplicaId): boolean
+  /** Set for the logs of consumer groups, transactions and schemas, which go on while disk space is short. */
+  readonly isInternal?: boolean
   /**
    * Sorts replicas by rank, highest first. The rank is a hash of peer and partition, so all peers get the same order.
    */
@@ -85,7 +90,9 @@ export interface PartitionOptions {
   /** Returns the voters with which a new partition begins. */
   foundingVoters(): readonly ReplicaId[]
   /** Whether the leader may now hand over to a better replica. Such transfers are spread over time. */
-  mayTransfer(): boolean
+  mayTransfer(isPreferred: boolean): boolean
+  /** Whether the partition's placement names the replica as the leader. */
+  isPreferred(replica: ReplicaId): boolean
   /**
    * Sends a batch to the peers that store the partition, and returns the peers that it was sent to. The leader calls
    * this before it writes the batch to its own disk. See `Sync.sendToCarriers` for the arguments.
@@ -215,7 +222,25 @@ export class Partition {
 
   get sizes(): PartitionSizes {
     const { first, blockage } = this.#backlog
-    return { bytes: this.bytes, backlogBytes: bytesFrom(this.stored, this.#options.log, first), blockage }
+    const backlogBytes = bytesFrom(this.stored, this.#options.log, first)
+    return { bytes: this.bytes, backlogBytes, blockage, ...(this.lacksDisks && { lacksDisks: true }) }
+  }
+
+  /** Whether a commit needs a voter that is low on disk. */
+  get lacksDisks(): boolean {
+    const { me, isAlive, isLowOnDisk } = this.#options
+    const { voters } = this
+    return (
+      voters.some(isLowOnDisk) &&
+      !isMajority(voters, (voter) => !isLowOnDisk(voter) && (voter === me || isAlive(voter)))
+    )
+  }
+
+  /** A leader that alone is low on disk holds the publishers back until another voter has taken over. */
+  get #blockage(): Blockage | undefined {
+    const { me, isLowOnDisk, isInternal } = this.#options
+    if (isInternal) return this.#backlog.blockage
+    return this.lacksDisks ? 'disk' : (this.#backlog.blockage ?? (isLowOnDisk(me) ? 'hold' : undefined))
   }
 
   /** On the leader, the end of the records that have expired or were evicted. Subscriptions skip those records. */
@@ -293,7 +318,7 @@ export class Partition {
    */
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
     if (this.#lead?.hasRoom !== true) return false
-    const verdict = this.#admission.judge(append, this.stored, this.#backlog.blockage)
+    const verdict = this.#admission.judge(append, this.stored, this.#blockage)
     this.#lead.append(verdict?.admitted ?? append, onOutcomes)
     // The refusal may be based on uncommitted changes, or on the outdated log of a leader that has been replaced.
     if (verdict?.refused.length) this.#lead.confirm(() => onOutcomes([...verdict.refused]))
@@ -511,6 +536,7 @@ export class Partition {
   #onHeld(from: ReplicaId, held: Position, isUnsure: boolean): void {
     const lead = this.#lead
     if (lead?.opening?.term !== held.term) return
+    if (held.seq === 0 && !this.#electors().includes(from)) lead.forget(from)
     lead.onHeld(from, held.seq)
     // An unsure replica may have lost data, so its vote is restricted. Once it has our whole log, we send `level` to
     // lift the restriction. See docs/architecture/logs.md, "Electing a leader", rule 10.

@@ -2,20 +2,31 @@
 
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import { expecting, operatingErrors } from '../../../base/tasks.ts'
+import { awaitedElsewhere, diskErrors, expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
-import { coordinatorLog } from '../../../base/wire/topic.ts'
+import type { Batch } from '../../../base/wire/head.ts'
+import { coordinatorLog, schemaLogPrefix } from '../../../base/wire/topic.ts'
 import { paceOf } from '../../../cluster/registry/log-cleaning.ts'
+import type { Need } from '../../../storage/store/space.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { queueGroup } from '../../group/settings.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
 import { founderOf, type LogEntry, partitionOf } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
-import { baseFilesOf, readPromise, removeState, savePromise } from '../consensus/replica-state.ts'
+import {
+  baseFilesOf,
+  readPromise,
+  removeState,
+  savedPartitions,
+  savePromise,
+  saveShed,
+  shedPartitions,
+} from '../consensus/replica-state.ts'
 import { VoterChoice, type VoterChoiceOptions } from '../consensus/voter-choice.ts'
 import { Progress } from '../group/progress.ts'
 import type { Logs, LogsOptions } from '../logs.ts'
 import { committedProgress } from '../sharing/ledger.ts'
+import type { PartitionView } from '../transport/views.ts'
 import type { Waits } from '../waits.ts'
 import { Pacing } from './pacing.ts'
 import { Partition } from './partition.ts'
@@ -32,6 +43,10 @@ export class Replicas {
   readonly pacing = new Pacing()
   readonly #opening = new Map<TopicName, Promise<Partition>>()
   readonly #fetching = new Set<TopicName>()
+  /** The partitions whose replica was deleted after a move. Each promise settles when the deletion is over. */
+  readonly #shed = new Map<TopicName, Promise<void> | undefined>()
+  /** For each replica that was asked for, the time on the monotonic clock until which it must stay. */
+  readonly #usedUntil = new Map<TopicName, number>()
   readonly #voterChoice: VoterChoice
   /** When the age clock was last read, on the monotonic clock. A peer without replicas does not read it. */
   #agedAt: number
@@ -43,6 +58,15 @@ export class Replicas {
     this.#agedAt = options.host.clock.now()
     const reach = (peer: PeerId) => options.friends.reach(peer)
     this.#voterChoice = new VoterChoice({ ...options, hasDisk: !options.isMemory, reach })
+  }
+
+  /** Reopens every partition for which this peer has saved election state, unless the partition has moved away. */
+  async resume(): Promise<void> {
+    const { state } = this.#options.store
+    for await (const topic of shedPartitions(state)) this.#shed.set(topic, undefined)
+    for await (const topic of savedPartitions(state))
+      if (this.#logs.entries.ofTopic(topic) !== undefined && !this.#shed.has(topic))
+        this.#logs.clock.tasks.run('open a replica', this.open(topic), operatingErrors)
   }
 
   /**
@@ -61,6 +85,7 @@ export class Replicas {
    * Returns this peer's replica of a partition. If the replica must be opened first, waits briefly for it to catch up.
    */
   async copyOf(topic: TopicName): Promise<Partition> {
+    this.use(topic, limits.logReadCopyMs)
     const known = this.partitions.get(topic)
     if (known !== undefined) return known
     const partition = await this.open(topic)
@@ -101,8 +126,59 @@ export class Replicas {
     await removeState(store.state, topic)
   }
 
+  /** Keeps the replica for at least `ms`, even if the partition is placed on other peers. */
+  use(topic: TopicName, ms: number): void {
+    if (this.#logs.entries.ofTopic(topic) === undefined) return
+    this.#usedUntil.set(topic, Math.max(this.#usedUntil.get(topic) ?? 0, this.#logs.steady.now() + ms))
+  }
+
+  isUsed(topic: TopicName): boolean {
+    return this.#logs.isWatched(topic) || (this.#usedUntil.get(topic) ?? 0) > this.#logs.steady.now()
+  }
+
+  wasShed(topic: TopicName): boolean {
+    return this.#shed.has(topic)
+  }
+
+  /**
+   * Closes a replica that no longer votes, and deletes its snapshot. The election state stays, so that the replica
+   * never votes twice in a term, and a founder never begins the partition again. `view` comes from the leader.
+   */
+  async shed(topic: TopicName, view: PartitionView): Promise<void> {
+    const { store, placement } = this.#options
+    const partition = this.partitions.get(topic)
+    if (partition === undefined) return
+    this.partitions.delete(topic)
+    this.pacing.forget(partition)
+    this.#logs.leaders.remoteViews.set(topic, view)
+    const close = async () => {
+      await partition.close()
+      // Otherwise the leader would still take this replica for caught up.
+      const held = { term: view.term, seq: 0 }
+      if (view.leader !== undefined)
+        this.#logs.remotes?.send(view.leader, topic, { type: 'held', held, isUnsure: false })
+      await baseFilesOf(store.state, topic).clear('')
+      await saveShed(store.state, topic, true)
+    }
+    const closing = close().finally(() => placement.drop(topic, 'carried'))
+    this.#shed.set(topic, closing.catch(awaitedElsewhere))
+    this.#logs.changed(topic)
+    await closing
+  }
+
+  /** Call this when a log is deleted. */
+  forget(isOfLog: (topic: TopicName) => boolean): void {
+    for (const topic of this.#usedUntil.keys()) if (isOfLog(topic)) this.#usedUntil.delete(topic)
+    for (const [topic, closing] of this.#shed) {
+      if (!isOfLog(topic)) continue
+      this.#shed.delete(topic)
+      const removing = Promise.resolve(closing).then(() => removeState(this.#options.store.state, topic))
+      this.#logs.clock.tasks.run('remove a replica', removing, diskErrors)
+    }
+  }
+
   async close(): Promise<void> {
-    await Promise.allSettled(this.#opening.values())
+    await Promise.allSettled([...this.#opening.values(), ...this.#shed.values()])
     await Promise.all([...this.partitions.values()].map((partition) => partition.close()))
   }
 
@@ -131,6 +207,12 @@ export class Replicas {
     const entry = known ?? this.#logs.entries.ofTopic(topic)
     if (entry === undefined || partitionOf(topic) >= entry.partitions)
       throw new GrapevineError('NoLog', 'the log was deleted', { log: topic })
+    if (entry.queue) await store.raiseFormat()
+    if (this.#shed.has(topic)) {
+      await this.#shed.get(topic)
+      await saveShed(store.state, topic, false)
+      this.#shed.delete(topic)
+    }
     const log = await placement.carry(topic, 'carried')
     const promised = await readPromise(store.state, topic)
     const partition = new Partition({
@@ -176,9 +258,16 @@ export class Replicas {
       readsBlocks: (replica) => this.#logs.remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
       // Moving the coordinator gains nothing, and repeats the requests that are in progress.
-      mayTransfer: () =>
-        entry.name !== coordinatorLog && this.#logs.queues.mayTransfer(topic) && this.pacing.mayTransfer(),
+      mayTransfer: (isPreferred) =>
+        (isPreferred || (entry.name !== coordinatorLog && this.#logs.queues.mayTransfer(topic))) &&
+        this.pacing.mayTransfer(),
+      // A leader of an earlier version would hand the partition back.
+      isPreferred: (replica) =>
+        this.#logs.placements.peersOf(topic)?.[0] === peerOf(replica) &&
+        (replica === this.#logs.me || this.#logs.remotes?.hasQueues(peerOf(replica)) === true),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
+      isLowOnDisk: (replica) => this.#options.members.isLowOnDisk(peerOf(replica)),
+      isInternal: isInternal(entry),
       ranked: (replicas) => {
         const peers = presence.ranked(topic, replicas.map(peerOf))
         return replicas.toSorted((a, b) => peers.indexOf(peerOf(a)) - peers.indexOf(peerOf(b)))
@@ -207,6 +296,16 @@ export class Replicas {
     return partition
   }
 
+  /** Says how much the partition depends on these batches being stored on this peer. */
+  needOf(topic: TopicName, batches: readonly Batch[]): Need {
+    const entry = this.#logs.entries.ofTopic(topic)
+    // A batch with one record has only the leader's notes, such as an opening or acknowledgements.
+    if (batches.every(({ head }) => head.fields.count === 1)) return 'urgent'
+    const partition = this.partitions.get(topic)
+    if (entry !== undefined && isInternal(entry)) return 'urgent'
+    return partition?.isLeading || (partition?.isVoter && partition.lacksDisks) ? 'needed' : 'bulk'
+  }
+
   #ageNow(): number {
     const before = this.#agedAt
     this.#agedAt = this.#logs.steady.now()
@@ -231,11 +330,16 @@ export class Replicas {
   desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
     const [replicas, queue] = [this.#logs.copies.wanted(topic), this.#logs.entries.ofTopic(topic)?.queue]
     const hasBlocks = this.partitions.get(topic)?.stored.hasBlocks
-    return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks, queue })
+    const placed = this.#logs.placements.peersOf(topic)
+    return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks, queue, placed })
   }
 
   /** Fetches missing batches from friends. Resolves when that is done, or after a short timeout. */
   async #catchUp(topic: TopicName): Promise<void> {
     await this.#options.sync.settled(topic, fetchMs, 'level')
   }
+}
+
+function isInternal({ name }: LogEntry): boolean {
+  return name === coordinatorLog || name.startsWith(schemaLogPrefix)
 }

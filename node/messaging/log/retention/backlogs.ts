@@ -25,6 +25,8 @@ export interface PartitionSizes {
   readonly backlogBytes: number
   /** What the leader now does with new records, if the backlog is above its quota. */
   readonly blockage?: 'refuse' | 'hold' | undefined
+  /** Set while the partition refuses records, because its peers are low on disk. */
+  readonly lacksDisks?: boolean
 }
 
 const groupsCall: LeaderCall<object, { groups: string[] }> = { name: 'member-groups' }

@@ -1,5 +1,6 @@
 /** Passes each message of `/grapevine/log/1` to the part that handles it. */
 
+import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
@@ -17,6 +18,7 @@ export function dispatch(logs: Logs, from: ReplicaId, topic: TopicName, message:
     logs.replicas.pacing.onNews(partition)
   switch (message.type) {
     case 'copy':
+      logs.replicas.use(topic, 2 * limits.logShedMs)
       if (partition === undefined && logs.entries.ofTopic(topic) !== undefined)
         logs.clock.tasks.run('open a replica', logs.replicas.open(topic), operatingErrors)
       return

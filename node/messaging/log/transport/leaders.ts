@@ -6,6 +6,7 @@ import type { Presence } from '../../../network/presence/presence.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import { groupsIn } from '../group/members.ts'
 import type { Logs } from '../logs.ts'
+import { isSameSet } from '../placement/placements.ts'
 import type { Partition } from '../replica/partition.ts'
 import { type PartitionView, Views } from './views.ts'
 
@@ -83,8 +84,22 @@ export class Leaders {
 
   sendView(to: ReplicaId, topic: TopicName): void {
     const partition = this.#logs.partition(topic)
-    if (partition === undefined) return
-    this.#logs.remotes?.send(to, topic, { type: 'leads', ...this.viewOf(partition) })
+    const send = (view: PartitionView | undefined) =>
+      view && this.#logs.remotes?.send(to, topic, { ...view, type: 'leads' })
+    if (partition !== undefined) send(this.viewOf(partition))
+    // The sender may still take this peer for the leader, and would then ask no other peer.
+    else if (this.#logs.replicas.wasShed(topic)) {
+      const relaying = this.views.of(topic).then((view) => view?.leader !== undefined && send(view))
+      this.#logs.clock.tasks.run('name the leader', relaying)
+    }
+  }
+
+  /** Asks for the state of a partition without a local replica, if the known state differs from its placement. */
+  refresh(topic: TopicName): void {
+    const placed = this.#logs.partition(topic) ? undefined : this.#logs.placements.peersOf(topic)
+    if (placed === undefined) return
+    const { leader, voters = [] } = this.remoteViews.get(topic) ?? {}
+    if (leader === undefined || peerOf(leader) !== placed[0] || !isSameSet(voters.map(peerOf), placed)) this.ask(topic)
   }
 
   onLeader(topic: TopicName, from: ReplicaId, view: PartitionView): void {

@@ -57,7 +57,7 @@ export type AppendOutcome =
   | { readonly number: number; readonly closure: Closure }
 
 /** Why a leader accepts no records at all. See `admission.ts`. */
-const closures = ['terminated', 'backlog'] as const
+const closures = ['terminated', 'backlog', 'disk'] as const
 export type Closure = (typeof closures)[number]
 
 /** Asks the leader to change or to read a register, which is a small named value that the partition replicates. */

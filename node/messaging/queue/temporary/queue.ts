@@ -137,6 +137,11 @@ export class TemporaryQueue implements SharedQueue {
     return this.#waiting.length
   }
 
+  /** When the message that is next in line arrived. */
+  get nextAt(): number | undefined {
+    return this.#waiting.next?.time
+  }
+
   counts(): QueueCounts {
     this.#dropExpired()
     return { ready: this.ready, inFlight: this.#inFlight, consumers: this.#consumers.length }

@@ -1,0 +1,137 @@
+/** Describes the partitions that this peer stores, and the groups on them. */
+import { limits } from '../../base/limits.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
+import type { PeerId } from '../../base/types.ts'
+import { isOwn } from '../../base/wire/topic.ts'
+import { type LogEntry, partitionOf } from '../../messaging/log/catalog/entries.ts'
+import { partitionKeyOf } from '../../messaging/log/coordination/member.ts'
+import { coordinatorErrors } from '../../messaging/log/coordination/refusal.ts'
+import type { GroupOnLog } from '../../messaging/log/coordination/state.ts'
+import { shownNameOf } from '../../messaging/log/group/coordinated.ts'
+import { decodeMembers, memberPrefix, peerOfMember } from '../../messaging/log/group/members.ts'
+import { Progress, progressPrefix } from '../../messaging/log/group/progress.ts'
+import type { Logs } from '../../messaging/log/logs.ts'
+import type { Partition } from '../../messaging/log/replica/partition.ts'
+import { describeCall, sharingErrors } from '../../messaging/log/sharing/calls.ts'
+import { countAll, type InventoryParts } from './parts.ts'
+import { ageOf, type Row } from './rows.ts'
+
+type GroupRow = Row<'subscriptions'>
+type Standing = Pick<GroupRow, 'name' | 'backlog' | 'consumers'> & { next: number }
+
+/** The times that the last readings have looked up, so that an offset is read from the disk only once. */
+const times = new WeakMap<Partition, Map<number, number>>()
+
+/** Returns when the batch with this offset was stored. Undefined if compaction has rewritten the batch. */
+export async function storedAt(partition: Partition, offset: number): Promise<number | undefined> {
+  const known = times.get(partition) ?? new Map<number, number>()
+  const time = known.get(offset) ?? (await partition.batchAt(offset))?.batch.head.fields.time
+  if (known.size > limits.logGroupsListedMax) known.clear()
+  if (time !== undefined) times.set(partition, known.set(offset, time))
+  return time
+}
+
+export function partitionRows({ logs, clock }: InventoryParts): Promise<Row<'partitions'>[]> {
+  return countAll(clock, reported(logs), async ([partition]) => {
+    const { topic: name, start, bytes, isLeading: isLeader } = partition
+    const records = Math.max(0, partition.stored.chain.committedEnd - start)
+    const oldestAgeMs = ageOf(records === 0 ? undefined : await storedAt(partition, start), clock.now())
+    return { name, isLeader, records, bytes, oldestAgeMs }
+  })
+}
+
+export function logGroupRows({ logs, clock }: InventoryParts): Promise<GroupRow[]> {
+  const coordinated = coordinatedGroups(logs)
+  return countAll(clock, reported(logs), async ([partition, entry]) => {
+    const own = [...partition.stored.registers.committedNames()].filter((name) => name.startsWith(progressPrefix))
+    const standings = await Promise.all(
+      own.map((name) => standingOf(logs, partition, name.slice(progressPrefix.length))),
+    )
+    const key = partitionKeyOf(entry.id, partitionOf(partition.topic))
+    const ofKafka = (await coordinated(entry)).flatMap((group) => kafkaStandingOf(partition, key, group))
+    const rows: GroupRow[] = []
+    for (const { next, ...standing } of [...standings.flat(), ...ofKafka]) {
+      const time = standing.backlog === 0 ? undefined : await storedAt(partition, Math.max(next, partition.start))
+      const done = partition.stored.chain.committedEnd - standing.backlog
+      const about = { kind: 'log-group', source: partition.topic, rank: Number(partition.isLeading) } as const
+      rows.push({ ...about, ...standing, done, oldestAgeMs: ageOf(time, clock.now()) })
+    }
+    return rows
+  })
+}
+
+/** A follower reports too, because it may be the only replica that the reader can reach. */
+function* reported(logs: Logs): Generator<[Partition, LogEntry]> {
+  for (const [topic, partition] of logs.replicas.partitions) {
+    const entry = logs.entries.ofTopic(topic)
+    if (entry !== undefined && !isOwn(entry.name)) yield [partition, entry]
+  }
+}
+
+/** Asks the coordinator once for all logs, and for each log only if that answer was cut short. */
+function coordinatedGroups({ coordination }: Logs): (entry: LogEntry) => Promise<readonly GroupOnLog[]> {
+  const answers = new Map<string, Promise<readonly GroupOnLog[]>>()
+  const ask = (log: string) => {
+    const asking =
+      answers.get(log) ??
+      coordination
+        .ask('groupsOn', { log }, limits.inventoryCountMs / 2)
+        .catch(expecting(...coordinatorErrors))
+        .then((answer) => answer?.groups ?? [])
+    answers.set(log, asking)
+    return asking
+  }
+  return async ({ id }) => {
+    const all = coordination.exists ? await ask('') : []
+    return all.length < limits.logGroupsListedMax ? all : ask(id)
+  }
+}
+
+function kafkaStandingOf(partition: Partition, key: string, { group, members, offsets }: GroupOnLog): Standing[] {
+  const next = offsets.find((each) => each.partition === key)?.offset
+  const consumers = members
+    .filter(({ partitions }) => partitions.includes(key))
+    .map(({ id = '', peer, client, host }) => ({
+      id,
+      peer: peer as PeerId,
+      protocol: 'Kafka',
+      name: client,
+      address: host,
+    }))
+  if (next === undefined && consumers.length === 0) return []
+  const end = partition.stored.chain.committedEnd
+  const backlog = Math.max(0, end - Math.max(partition.start, next ?? end))
+  return [{ name: shownNameOf(group), next: next ?? end, backlog, consumers }]
+}
+
+async function standingOf(logs: Logs, partition: Partition, name: string): Promise<Standing[]> {
+  const { registers, chain } = partition.stored
+  const register = registers.committed(progressPrefix + name)
+  if (register === undefined) return []
+  const { next, time, shared, holder, doneAfterNext, redriven } = Progress.decode(register)
+  const finished = shared?.finished ?? doneAfterNext
+  const open = time === undefined ? chain.committedEnd - Math.max(next, partition.start) - finished : 0
+  const stored = { name, next, backlog: Math.max(0, open) + redriven.size }
+  const members = shared === undefined ? [] : decodeMembers(registers.committed(memberPrefix + name)).members
+  if (partition.isLeading && members.length > 0) {
+    const asking = logs.sharing.ask(partition.topic, describeCall, { group: name }, limits.inventoryCountMs / 2)
+    const described = await asking.catch(expecting(...operatingErrors, ...sharingErrors))
+    const consumers = described?.consumers.map(({ id, peer, terms: { name, about }, credit, unacked }) => {
+      const protocol = about?.address === undefined ? 'grapevine' : 'Pulsar'
+      const prefetch = Math.max(0, credit) + unacked
+      return {
+        id: about?.address ? `${about.address} ${name}` : id,
+        peer,
+        protocol,
+        name,
+        address: about?.address,
+        prefetch,
+        unacknowledged: unacked,
+      }
+    })
+    if (described && consumers) return [{ name, next: described.next, backlog: described.lag, consumers }]
+  }
+  const ids = shared === undefined && holder !== undefined ? [holder.member] : members.map(({ id }) => id)
+  const consumers = ids.map((id) => ({ id, peer: peerOfMember(id), protocol: 'grapevine' }))
+  return [{ ...stored, consumers: consumers.filter(({ peer }) => logs.runOf(peer) !== undefined) }]
+}

@@ -1,0 +1,101 @@
+/** Authenticates the requests to the HTTP API: by the peer's token, by a browser's session, or by a user's password. */
+import type { IncomingMessage } from 'node:http'
+import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
+import type { Broker, Clock } from '../contract.ts'
+import { Logins } from '../kit/login.ts'
+import { Caller } from './caller.ts'
+import { basicCredentialsIn, isEqualInConstantTime, tokenOf } from './guard.ts'
+import { LoginLimit } from './login-limit.ts'
+import { Sessions } from './session.ts'
+
+/** Whether the request has come to the TLS listener for other machines. */
+export function isRemote({ socket }: IncomingMessage): boolean {
+  return 'encrypted' in socket
+}
+
+export class ApiLogins {
+  readonly #token: string
+  readonly #owner = new Caller()
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #users: { broker: Broker; logins: Logins } | undefined
+  readonly #limit: LoginLimit
+  /** Each listener has its own sessions, so the link that `grapevine up` prints is useless on other machines. */
+  readonly #sessions: Record<'local' | 'remote', Sessions>
+
+  /** Without `broker`, the peer runs in another process, and users cannot log in. */
+  constructor(token: string, broker: Broker | undefined) {
+    this.#token = token
+    this.#clock = broker?.clock ?? Date
+    this.#limit = new LoginLimit(this.#clock)
+    this.#sessions = { local: new Sessions(this.#clock), remote: new Sessions(this.#clock) }
+    // Unlike the protocols, the API is never open to anybody, not even on loopback.
+    this.#users = broker && {
+      broker,
+      logins: new Logins({ protocol: 'api', isOnLoopback: false, passwords: undefined, broker }),
+    }
+  }
+
+  sessionsOf(request: IncomingMessage): Sessions {
+    return this.#sessions[isRemote(request) ? 'remote' : 'local']
+  }
+
+  /** Returns the path of a link for the holder of the token, on the local listener. */
+  localLink(): string {
+    return this.#sessions.local.link(this.#owner)
+  }
+
+  /** Returns the path of a link for the sender of `request`. A session cannot prolong itself with a link. */
+  link(request: IncomingMessage, caller: Caller): string {
+    if (caller === this.#owner && !isRemote(request)) return this.localLink()
+    const sessions = this.sessionsOf(request)
+    const expiresAt = sessions.find(tokenOf(request.headers))?.expiresAt ?? this.#clock.now() + limits.apiSessionMs
+    return sessions.link(caller, expiresAt)
+  }
+
+  /** Rejects with `ApiFailed`, with status 401 or 429. */
+  async callerOf(request: IncomingMessage): Promise<Caller> {
+    const credentials = basicCredentialsIn(request.headers.authorization)
+    if (credentials !== undefined) return this.logIn(request, credentials)
+    const token = tokenOf(request.headers)
+    const ownerOf = async () => (isEqualInConstantTime(token, this.#token) ? this.#owner : undefined)
+    const caller =
+      this.sessionsOf(request).find(token)?.caller ??
+      (await (isRemote(request) && token !== '' ? this.#limit.attempt(addressOf(request), '', ownerOf) : ownerOf()))
+    if (caller !== undefined) return caller
+    const sentence = isRemote(request)
+      ? 'the login is missing or has expired: log in as a user of the cluster'
+      : 'the token is missing or wrong: it is in the file `token` of the data directory'
+    throw new GrapevineError('ApiFailed', sentence, { status: 401 })
+  }
+
+  /** Rejects like `callerOf`. */
+  async logIn(request: IncomingMessage, credentials: { name: string; password: string }): Promise<Caller> {
+    const address = addressOf(request)
+    const caller = await this.#limit.attempt(address, credentials.name, async () => {
+      if (this.#users === undefined) return undefined
+      const { broker, logins } = this.#users
+      const { accounts } = broker.users
+      if (accounts.find(credentials.name) === undefined) await accounts.ready()
+      const account = (await logins.logIn(credentials, address)) && accounts.find(credentials.name)
+      return account && new Caller({ account, broker })
+    })
+    if (caller !== undefined) return caller
+    throw new GrapevineError('ApiFailed', 'the user name or the password is wrong', { status: 401 })
+  }
+
+  /** Whether the login of a request that was admitted still holds. A WebSocket ends with its session. */
+  stillHolds(request: IncomingMessage): boolean {
+    const token = tokenOf(request.headers)
+    if (basicCredentialsIn(request.headers.authorization) !== undefined) return true
+    return isEqualInConstantTime(token, this.#token) || this.sessionsOf(request).find(token) !== undefined
+  }
+
+  close(): void {
+    this.#users?.logins.close()
+  }
+}
+
+function addressOf({ socket }: IncomingMessage): string {
+  return socket.remoteAddress ?? ''
+}

@@ -1,0 +1,84 @@
+/**
+ * Applies the route table to the messages of a user's WebSocket. The gate stands before the handler's listeners, so a
+ * handler cannot forget a check.
+ */
+import type { WebSocket } from 'ws'
+import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
+import type { SocketDefinition } from './api/definition.ts'
+import type { Caller } from './caller.ts'
+import { badRequest, failureOf } from './failures.ts'
+import { openFrame, parseJson } from './frame.ts'
+
+const fields = z.record(z.string(), z.unknown())
+
+export class SocketGate {
+  readonly #socket: WebSocket
+  readonly #definition: SocketDefinition
+  readonly #caller: Caller
+  readonly #takesAnswers: boolean
+  #opening: Record<string, unknown> | undefined
+
+  /** Call this after the handler has added its listeners. `takesAnswers` says that records may fail one by one. */
+  constructor(socket: WebSocket, definition: SocketDefinition, caller: Caller, takesAnswers: boolean) {
+    this.#socket = socket
+    this.#definition = definition
+    this.#caller = caller
+    this.#takesAnswers = takesAnswers
+    const listeners = socket.rawListeners('message')
+    socket.removeAllListeners('message').on('message', (data: Buffer, isBinary: boolean) => {
+      if (!this.#passes(() => (isBinary ? this.#admitsRecords(data) : this.#admitsText(data)))) return
+      for (const listener of listeners) listener.call(socket, data, isBinary)
+    })
+  }
+
+  /** Closes the socket if the user is deleted, or may no longer do what the socket was opened for. */
+  recheck(): void {
+    const { needs } = this.#definition
+    this.#passes(() => {
+      this.#caller.check(typeof needs === 'string' || this.#opening ? needs : 'login', this.#opening)
+      return true
+    })
+  }
+
+  #passes(check: () => boolean): boolean {
+    const socket = this.#socket
+    // Messages still arrive while the socket closes, and the handler may by then have refused the opening.
+    if (socket.readyState !== socket.OPEN) return false
+    try {
+      return check()
+    } catch (error) {
+      socket.send(JSON.stringify({ type: 'error', ...failureOf(error) }))
+      socket.resume()
+      socket.close(1000)
+      return false
+    }
+  }
+
+  /** After the opening, a text message only settles what this socket has delivered, or ends the socket. */
+  #admitsText(data: Buffer): boolean {
+    const { needs, records } = this.#definition
+    if (this.#opening !== undefined && records === undefined) return true
+    const opening = { ...this.#opening, ...parseJson(data.toString(), fields) }
+    this.#caller.check(needs, opening)
+    this.#opening = opening
+    return true
+  }
+
+  #admitsRecords(data: Buffer): boolean {
+    const { records } = this.#definition
+    if (this.#opening === undefined || records === undefined) throw badRequest('no records are expected here')
+    const { head } = openFrame(data, fields)
+    try {
+      this.#caller.check(records, { ...this.#opening, ...head }, data.length)
+      return true
+    } catch (error) {
+      if (!this.#takesAnswers || this.#opening.many !== undefined) throw error
+      // One socket carries the records of many topics, and the others must go on.
+      const answers = [{ id: head.id, count: head.count, failure: failureOf(error) }]
+      if (this.#socket.bufferedAmount > limits.apiUnreadBytesMax) this.#socket.terminate()
+      else this.#socket.send(JSON.stringify({ type: 'answers', answers }))
+      return false
+    }
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Deletes this peer's copies of partitions that are placed on other peers. A copy stays while it is being read, and
+ * until the leader has reported twice that the placed peers are the voters, and that all of them keep up.
+ */
+import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
+import type { TopicName } from '../../../base/types.ts'
+import { peerOf } from '../consensus/replica-id.ts'
+import type { Logs, LogsOptions } from '../logs.ts'
+import type { PartitionView } from '../transport/views.ts'
+import { isSameSet } from './placements.ts'
+
+/** How many copies are checked concurrently. */
+const atOnce = 100
+
+export class Shedding {
+  readonly #logs: Logs
+  readonly #options: LogsOptions
+  /** For each spare copy, the end of its partition at the previous check. */
+  #ends = new Map<TopicName, number>()
+  #checkedAt = 0
+  #isChecking = false
+
+  constructor(logs: Logs, options: LogsOptions) {
+    this.#logs = logs
+    this.#options = options
+  }
+
+  tick(): void {
+    const { steady, clock } = this.#logs
+    if (this.#isChecking || steady.now() - this.#checkedAt < limits.logShedMs) return
+    this.#isChecking = true
+    const checking = this.#checkAll().finally(() => {
+      this.#isChecking = false
+      this.#checkedAt = steady.now()
+    })
+    clock.tasks.run('delete spare replicas', checking, operatingErrors)
+  }
+
+  async #checkAll(): Promise<void> {
+    const before = this.#ends
+    this.#ends = new Map()
+    const spare = [...this.#options.placement.held()].flatMap(([topic]) => (this.#isSpare(topic) ? topic : []))
+    for (let from = 0; from < spare.length && !this.#logs.isClosed; from += atOnce)
+      await Promise.all(spare.slice(from, from + atOnce).map((topic) => this.#check(topic, before.get(topic))))
+  }
+
+  async #check(topic: TopicName, endBefore: number | undefined): Promise<void> {
+    const logs = this.#logs
+    const view = await logs.leaders.views.of(topic)
+    if (view === undefined || logs.isClosed || !this.#isSpare(topic) || !this.#isPlaced(topic, view)) return
+    const hasAll = (end: number) =>
+      view.voters.every((voter) => view.copies.some((copy) => copy.replica === voter && copy.end >= end))
+    this.#ends.set(topic, view.end)
+    if (endBefore === undefined || !hasAll(endBefore)) return
+    await logs.replicas.shed(topic, view)
+    if (this.#isSpare(topic)) this.#options.placement.discard(topic)
+  }
+
+  #isSpare(topic: TopicName): boolean {
+    const logs = this.#logs
+    const { members, placement } = this.#options
+    if (logs.placements.peersOf(topic)?.includes(members.me) !== false) return false
+    // A keeper would fetch the records again, and only an open replica applies retention to them.
+    if (placement.keepersOf(topic).includes(members.me)) return false
+    const partition = logs.partition(topic)
+    if (partition === undefined) return true
+    return !partition.isLeading && !partition.electors.includes(logs.me) && !logs.replicas.isUsed(topic)
+  }
+
+  #isPlaced(topic: TopicName, { voters, leader, missing, isOpening }: PartitionView): boolean {
+    const { placements, copies } = this.#logs
+    // A sole voter may need this copy as its standby or its witness.
+    const isWhole = voters.length >= 3 || (copies.wanted(topic) === 1 && !this.#options.secondDisk.isNeeded)
+    const isHealthy = leader !== undefined && isOpening !== true && missing.length === 0
+    return isWhole && isHealthy && isSameSet(voters.map(peerOf), placements.peersOf(topic) ?? [])
+  }
+}

@@ -1,0 +1,57 @@
+/** Namespaces offer bytes to a peer that can take 50,000 per ms. */
+import * as assert from 'uvu/assert'
+import { FairShare } from '../../node/broker/fair-share.ts'
+import { handClock } from '../helper/clock.ts'
+import { suite } from '../helper/suite.ts'
+
+const test = suite('broker')
+const capacity = 50_000
+
+/** Returns the share of its offer that each namespace gets through in the last of `seconds`. */
+function sharesOf(offers, { seconds = 5, stallMs = 0 } = {}) {
+  const clock = handClock()
+  let [worked, since] = [0, clock.now()]
+  const load = () => {
+    const share = worked / capacity / (clock.now() - since)
+    ;[worked, since] = [0, clock.now()]
+    return share
+  }
+  const fairShare = new FairShare(clock, load)
+  const senders = offers.map((offer) => ({ offer, pausedUntil: 0, sent: 0 }))
+  for (let ms = 0; ms < 1_000 * seconds; ms++) {
+    const ready = senders.filter(({ pausedUntil }) => pausedUntil <= clock.now())
+    const offered = ready.reduce((sum, { offer }) => sum + offer, 0)
+    for (const sender of ready) {
+      const bytes = sender.offer * Math.min(1, capacity / offered)
+      worked += bytes
+      if (ms >= 1_000 * (seconds - 1)) sender.sent += bytes
+      sender.pausedUntil = clock.now() + fairShare.charge(String(senders.indexOf(sender)), bytes)
+    }
+    if (ms % 100 === 0) clock.stand(stallMs)
+    clock.pass(1)
+  }
+  fairShare.close()
+  return senders.map(({ offer, sent }) => sent / offer / 1_000)
+}
+
+test('a namespace that is alone gets the whole peer', () => {
+  assert.equal(sharesOf([capacity]), [1])
+})
+
+test('nobody is slowed while the peer has time', () => {
+  assert.equal(sharesOf([30_000, 5_000]), [1, 1])
+})
+
+test('a flood is slowed, and leaves its neighbour more than its share by arrival', () => {
+  const [flood, quiet] = sharesOf([200_000, 15_000])
+  // In the order of arrival, the neighbour would get 23 % through.
+  assert.ok(quiet > 0.5, `${quiet}`)
+  assert.ok(flood * 200_000 > 15_000, `${flood}`)
+})
+
+test('a peer whose timers are late slows even a single namespace, but never stops it', () => {
+  const [share] = sharesOf([capacity], { stallMs: 350 })
+  assert.ok(share > 0.01 && share < 0.5, `${share}`)
+})
+
+test.run()

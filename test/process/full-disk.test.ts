@@ -1,0 +1,47 @@
+/** Another program fills a real disk, and takes all space that comes free. */
+import * as assert from 'uvu/assert'
+import { canMount, FillableDisk } from '../../sim/real/chaos/disk.ts'
+import { codeOf } from '../helper/mesh.ts'
+import { Neighbourhood, ok } from '../helper/process.ts'
+import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
+
+const test = suite('process')
+const name = 'on a full disk, queues are consumed and purged, also after a kill, and sending resumes by itself'
+
+async function story(tools) {
+  const here = new Neighbourhood(tools)
+  const disk = new FillableDisk(here.folderOf('a'))
+  tools.use(() => disk.close())
+  let peer = await here.up('a', ['--no-discovery'])
+  const engines = { classic: {}, log: { engine: 'log' }, junk: {} }
+  for (const [queue, options] of Object.entries(engines))
+    await Promise.all(Array.from({ length: 200 }, (_, id) => peer.client.queue(queue, options).send(id)))
+  const received = { classic: new Set(), log: new Set() }
+  const consume = async (count) => {
+    for (const [queue, ids] of Object.entries(received))
+      while (ids.size < count) {
+        disk.fill(0)
+        const messages = await peer.client.queue(queue).receive({ max: 10, waitMs: 1_000 })
+        for (const { value } of messages) ids.add(value)
+        await Promise.all(messages.map((message) => message.ack()))
+      }
+  }
+  await consume(100)
+  assert.is((await peer.run(['doctor'])).code, 1)
+  for (const queue of Object.keys(engines)) assert.is(await codeOf(peer.client.queue(queue).send(0)), 'StorageFull')
+  await ok(peer.run(['queue', 'purge', 'junk', '--yes']))
+  await peer.kill()
+  disk.fill(0)
+  peer = await here.up('a', ['--no-discovery'])
+  await consume(200)
+  assert.is((await peer.client.queue('junk').stats()).ready, 0)
+  disk.free()
+  await until(async () => (await peer.status()).state === 'open')
+  for (const queue of Object.keys(engines)) await peer.client.queue(queue).send(0)
+}
+
+if (canMount()) test(name, story, { deadlineMs: 180_000 })
+else test.skip(name, 'a small disk cannot be installed: mounting needs Linux and root')
+
+test.run()
