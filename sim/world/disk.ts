@@ -84,6 +84,12 @@ export class SimDisk implements Disk {
     return spentBytes > 0
   }
 
+  /** Spends as much of the reserve as a small write needs. Returns false if that is not enough. */
+  makeRoom(): boolean {
+    if (this.freeBytes === 0) this.spendReserve(this.used - this.capacity)
+    return this.freeBytes > 0
+  }
+
   paths(): string[] {
     return [...this.#files.keys()].sort()
   }

@@ -329,7 +329,7 @@ export class SimPeer {
         const value: unknown = Reflect.get(target, name, target)
         if (typeof value !== 'function') return value
         if (!stateWrites.has(name)) return value.bind(target)
-        const isFull = !this.options.ephemeral && this.disk.freeBytes === 0 && !this.disk.spendReserve(0)
+        const isFull = !this.options.ephemeral && !this.disk.makeRoom()
         if (name === 'put')
           return (key: string, entry: Uint8Array) => {
             this.#onPut(key, entry)

@@ -186,6 +186,8 @@ test('a peer with a full disk can read a deleted topic that is used again', () =
     const subscription = b.topic('orders').subscribe()
     await subscription.ready
     await b.freeDisk()
+    // Half of the cluster was full, so `a` blocks its publishers until it hears of the room.
+    await world.sleep(1_000)
     await a.publish('orders', 'new')
     for await (const { value } of subscription) {
       assert.is(value, 'new')
@@ -221,7 +223,8 @@ test('acknowledgements that a full disk could not forget do not count after a de
     await a.publish('orders', 1)
     await a.publish('orders', 2)
     assert.is(await take(), 1)
-    await b.fillDisk()
+    // The disk is overdrawn by more than the peer's reserve.
+    await b.fillDisk(-(2 ** 30))
     await a.topic('orders').deleteSubscription('mail')
     await world.sleep(1_000)
     assert.is((await refusal(take())).code, 'StorageFull', 'it begins anew, which takes room')
