@@ -13,6 +13,7 @@ import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { connectTo, received } from './amqp091/endpoint.ts'
 import { RawClient } from './amqp091/raw-client.ts'
+import { endpointOf, refusalOf } from './openwire/endpoint.ts'
 
 const test = suite('gateway')
 const MiB = 2 ** 20
@@ -152,6 +153,19 @@ test('the publishers of the other protocols are refused in a way that lets them 
   await sqs.deleteMessage({ QueueUrl, ReceiptHandle })
   await leave(1_000 * MiB)
   assert.equal(await sendAll(), none)
+})
+
+test('an OpenWire producer gets the exception of ActiveMQ, while its connection consumes', async ({ use }) => {
+  const { leave, peer } = await machineOf(use)
+  const client = await (await endpointOf(use, { peer })).connect()
+  await client.send('jobs', 'first')
+  await leave(0)
+  assert.match(await refusalOf(client.send('jobs', 'refused')), /ResourceAllocationException.*low on disk/)
+  const consumer = await client.consume('jobs')
+  assert.equal(await consumer.take(1), ['first'])
+  await leave(1_000 * MiB)
+  await client.send('jobs', 'second')
+  assert.equal(await consumer.take(1), ['second'])
 })
 
 test.run()
