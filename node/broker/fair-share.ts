@@ -12,10 +12,14 @@ interface Sender {
   rate: number
   /** The time at which the limit has paid for all bytes. */
   paidAt: number
+  /** When the pauses of its connections end. */
+  pauses: number[]
 }
 
 /** The limit changes by these factors in each step. */
 const [fall, rise] = [0.8, 1.1]
+/** The factors for a low limit on a busy peer. One late timer can have other causes, and must not cost much. */
+const [slowFall, slowRise] = [0.94, 1.02]
 const smoothing = 0.3
 /** A namespace below this many bytes per ms is forgotten. */
 const idleRate = 0.01
@@ -35,15 +39,19 @@ export class FairShare {
   }
 
   /** Counts published bytes. Returns for how many ms the peer must now stop reading from the publisher. */
-  charge(namespace: string, bytes: number): number {
+  charge(namespace: string, bytes: number, waitMsMax: number = limits.fairWaitMsMax): number {
     if (this.#load === undefined) return 0
     const now = this.#clock.now()
-    const sender = this.#senders.get(namespace) ?? { bytes: 0, rate: 0, paidAt: 0 }
+    const sender = this.#senders.get(namespace) ?? { bytes: 0, rate: 0, paidAt: 0, pauses: [] }
     this.#senders.set(namespace, sender)
     sender.bytes += bytes
     sender.paidAt = Math.max(sender.paidAt, now - limits.fairStepMs / 2) + bytes / this.#rateMax
     if (this.#timer === undefined) this.#plan(now)
-    return Math.min(limits.fairWaitMsMax, sender.paidAt - now)
+    // A connection waits only for its own bytes, at an equal share, so a light one passes the heavy ones.
+    const shareMs = ((sender.pauses.length + 1) * bytes) / this.#rateMax
+    const waitMs = Math.min(waitMsMax, sender.paidAt - now, shareMs)
+    if (waitMs >= 1) sender.pauses.push(now + waitMs)
+    return waitMs
   }
 
   close(): void {
@@ -62,18 +70,30 @@ export class FairShare {
     for (const [namespace, sender] of this.#senders) {
       sender.rate += smoothing * (sender.bytes / ms - sender.rate)
       sender.bytes = 0
-      sender.paidAt = Math.min(sender.paidAt, now + limits.fairWaitMsMax)
+      sender.pauses = sender.pauses.filter((endsAt) => endsAt > now)
+      // The debt ends with the last pause, or it would grow whenever a pause is cut short.
+      sender.paidAt = Math.min(
+        sender.paidAt,
+        sender.pauses.reduce((a, b) => Math.max(a, b), now + limits.fairWaitMsMax),
+      )
       if (sender.rate < idleRate) this.#senders.delete(namespace)
       else [first, second] = [Math.max(first, sender.rate), Math.max(second, Math.min(first, sender.rate))]
     }
-    const isLate = ms - limits.fairStepMs > limits.fairLateMs
-    const isContended = (this.#load?.() ?? 0) > limits.fairLoadMax && second > 0
-    // A namespace is slowed only to the rate of the next one, unless the whole peer is late.
-    const rateMin = Math.max(limits.fairBytesPerSecondMin / 1_000, isLate ? 0 : second * rise)
-    if (isLate || isContended) this.#rateMax = Math.max(rateMin, Math.min(this.#rateMax, first) * fall)
-    else this.#rateMax = this.#rateMax > 4 * first ? Number.POSITIVE_INFINITY : this.#rateMax * rise
+    this.#rateMax = this.#nextRateMax(ms - limits.fairStepMs > limits.fairLateMs, first, second)
     this.#timer = undefined
     if (this.#senders.size > 0) this.#plan(now)
     else this.#rateMax = Number.POSITIVE_INFINITY
+  }
+
+  /** `first` and `second` are the rates of the two heaviest namespaces. */
+  #nextRateMax(isLate: boolean, first: number, second: number): number {
+    const [rateMax, low] = [this.#rateMax, limits.fairBytesPerSecondLow / 1_000]
+    const isBusy = (this.#load?.() ?? 0) > limits.fairLoadMax
+    const lowered = Math.min(rateMax, first) * fall
+    if (isLate) return Math.max(lowered, Math.min(rateMax, low) * slowFall, limits.fairBytesPerSecondMin / 1_000)
+    // Unless the whole peer is late, a namespace is slowed only to the rate of the next one.
+    if (isBusy && second > 0) return Math.max(lowered, Math.min(rateMax * slowRise, low), second * rise)
+    if (isBusy && rateMax < low) return rateMax * slowRise
+    return rateMax > 4 * first ? Number.POSITIVE_INFINITY : rateMax * rise
   }
 }

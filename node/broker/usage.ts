@@ -48,10 +48,13 @@ export class Usage {
     options.connections.serve(storageCalls, (holder) => this.#storedHere(holder))
   }
 
-  /** Counts bytes that a client has sent. Returns for how many ms the peer must now stop reading from the client. */
-  charge(namespace: string, bytes: number, isPublishing = true): number {
+  /**
+   * Counts bytes that a client has sent. Returns for how many ms the peer must now stop reading from the client. With a
+   * `fairWaitMsMax` of 0, only quotas apply.
+   */
+  charge(namespace: string, bytes: number, fairWaitMsMax: number = limits.fairWaitMsMax): number {
     const { tenancy, clock } = this.#options
-    let waitMs = isPublishing ? Math.max(0, this.#fairShare.charge(namespace, bytes)) : 0
+    let waitMs = fairWaitMsMax > 0 ? Math.max(0, this.#fairShare.charge(namespace, bytes, fairWaitMsMax)) : 0
     for (const allowance of tenancy.allowances(namespace, 'maxBytesPerSecond')) {
       const [key, now] = [keyOf(allowance), clock.now()]
       const [debt, { max }] = [this.#debts.get(key), allowance]

@@ -54,4 +54,22 @@ test('a peer whose timers are late slows even a single namespace, but never stop
   assert.ok(share > 0.01 && share < 0.5, `${share}`)
 })
 
+test('lasting lateness slows heavy connections far below 2 MB a second, and a light one passes them', () => {
+  const clock = handClock()
+  const fairShare = new FairShare(clock, () => 1)
+  const heavy = Array.from({ length: 8 }, () => ({ pausedUntil: 0, bytes: 0 }))
+  for (let step = 0; step < 200; step++) {
+    for (const each of heavy.filter(({ pausedUntil }) => pausedUntil <= clock.now())) {
+      each.pausedUntil = clock.now() + fairShare.charge('shop', 65_536)
+      if (step >= 100) each.bytes += 65_536
+    }
+    clock.stand(299)
+    clock.pass(1)
+  }
+  const perSecond = heavy.reduce((sum, { bytes }) => sum + bytes, 0) / 30
+  assert.ok(perSecond > 50_000 && perSecond < 250_000, `${perSecond}`)
+  assert.ok(fairShare.charge('shop', 1_000) < 200)
+  fairShare.close()
+})
+
 test.run()

@@ -63,8 +63,9 @@ export const groupLimits = {
   groupSharesMax: 64,
   /** How long a closing peer waits for its background tasks. It then logs their names, and closes. */
   tasksCloseMs: second,
-  /** A long-running task yields to the event loop after this time. See `Clock.breathe`. */
+  /** Long-running tasks yield to the event loop after this time, or later on a busy peer. See `Clock.breathe`. */
   turnMs: 10,
+  turnMsMax: 100,
   /** How many silent members a heartbeat lists. It lists the members that fell silent most recently. */
   groupSilentMax: 100,
   /** The maximum number of voters in a group with `quorum`. Further members do not vote. */

@@ -14,13 +14,17 @@ export const tenantLimits = {
   /**
    * A peer slows its heaviest publishers if a step of `fairStepMs` is late by `fairLateMs`, or if several namespaces
    * publish and its event loop is busy for more than `fairLoadMax` of the time. A namespace keeps at least
-   * `fairBytesPerSecondMin`, and a connection pauses for at most `fairWaitMsMax` at a time.
+   * `fairBytesPerSecondMin`, and a connection pauses for at most `fairWaitMsMax` at a time. An HTTP request may wait
+   * longer, because no heartbeats or acknowledgements are behind it.
    */
   fairStepMs: 100,
-  fairLateMs: 200,
+  fairLateMs: 100,
   fairLoadMax: 0.75,
-  fairBytesPerSecondMin: 2_000 * KiB,
-  fairWaitMsMax: 500,
+  /** Only lasting lateness slows a namespace below this rate. */
+  fairBytesPerSecondLow: 2_000 * KiB,
+  fairBytesPerSecondMin: 64 * KiB,
+  fairWaitMsMax: 3 * second,
+  fairRequestWaitMsMax: 15 * second,
   /** How often a peer measures the storage of a namespace or tenant that has a quota and receives messages. */
   quotaMeasureMs: 1 * second,
   /** The size of a token in a login. A larger token is refused unread. */

@@ -34,7 +34,7 @@ export class Throttle {
   }
 
   charge(namespace: string, bytes: number, isPublishing = true): void {
-    const waitMs = this.#usage.charge(namespace, bytes, isPublishing)
+    const waitMs = this.#usage.charge(namespace, bytes, isPublishing ? limits.fairWaitMsMax : 0)
     if (waitMs < 1) return
     const endsAt = this.#clock.now() + waitMs
     if (this.#timer !== undefined && endsAt <= this.#endsAt) return

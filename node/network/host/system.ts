@@ -4,7 +4,9 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timers } from '../../base/ports.ts'
 import { warnOfFailure, withTasks } from '../../base/tasks.ts'
 
-let turnBegan: number | undefined
+/** When long tasks must yield. Undefined until a task asks in this turn of the event loop. */
+let sliceEndsAt: number | undefined
+let yieldedTasks = 0
 
 /**
  * Node fires a timer with a longer delay after 1 ms. A capped timer fires early too, so callers must check the clock.
@@ -28,15 +30,29 @@ const systemTimers: Timers = {
   },
   breathe() {
     const now = performance.now()
-    if (turnBegan === undefined) {
-      turnBegan = now
-      setImmediate(() => {
-        turnBegan = undefined
-      })
-    }
-    if (now - turnBegan < limits.turnMs) return undefined
-    return systemTurn()
+    if (sliceEndsAt === undefined) beginSlice(now + limits.turnMs)
+    return now < (sliceEndsAt as number) ? undefined : nextSlice(now)
   },
+}
+
+function beginSlice(endsAt: number): void {
+  if (sliceEndsAt === undefined)
+    setImmediate(() => {
+      sliceEndsAt = undefined
+    })
+  sliceEndsAt = endsAt
+}
+
+/**
+ * The tasks that have yielded share the next turn equally, so that a count of a backlog cannot starve a delivery. On a
+ * busy peer they get up to half of the time, because reading from publishers never yields.
+ */
+async function nextSlice(yieldedAt: number): Promise<void> {
+  yieldedTasks++
+  await systemTurn()
+  const now = performance.now()
+  const turnMs = Math.min(limits.turnMsMax, Math.max(limits.turnMs, (now - yieldedAt) / 2))
+  beginSlice(now + turnMs / yieldedTasks--)
 }
 
 export const systemClock: Clock = withTasks(systemTimers, warnOfFailure)

@@ -87,7 +87,9 @@ function inBatches(size: number, sendAll: (bodies: string[]) => Promise<unknown>
 
 async function sqsQueue(at: Ports, QueueName: string): Promise<{ sqs: SQS; QueueUrl: string | undefined }> {
   const credentials = { accessKeyId: 'x', secretAccessKey: 'x' }
-  const sqs = new SQS({ endpoint: `http://${at.sqs}`, region: 'x', credentials, maxAttempts: 1 })
+  // Under overload, the SDK would warn again and again that requests wait for its sockets.
+  const requestHandler = { socketAcquisitionWarningTimeout: 3_600_000 }
+  const sqs = new SQS({ endpoint: `http://${at.sqs}`, region: 'x', credentials, maxAttempts: 1, requestHandler })
   return { sqs, ...(await sqs.createQueue({ QueueName, Attributes: { VisibilityTimeout: '10' } })) } as never
 }
 
