@@ -4,7 +4,7 @@
  */
 import { lookup } from 'node:dns/promises'
 import { readdir, readFile } from 'node:fs/promises'
-import { hostname, totalmem } from 'node:os'
+import { hostname } from 'node:os'
 import { kindOf, LogLimit } from './base/diagnosis/log-limit.ts'
 import { limits } from './base/limits.ts'
 import type { Ports, StateDb, Timers } from './base/ports.ts'
@@ -15,6 +15,7 @@ import type { Discovery } from './network/host/discovery.ts'
 import { DnsDiscovery } from './network/host/dns-discovery.ts'
 import type { Host } from './network/host/host.ts'
 import { MdnsDiscovery } from './network/host/mdns.ts'
+import { allowedMemoryBytes, collectGarbage, usedMemoryBytes } from './network/host/memory.ts'
 import { Rendezvous } from './network/host/rendezvous.ts'
 import {
   stopwatch,
@@ -48,14 +49,15 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     random: systemRandom,
     disk:
       data === null
-        ? memoryDisk(turn, memoryBytes() * limits.memoryShareMax)
+        ? memoryDisk(turn, allowedMemoryBytes() * limits.memoryShareMax)
         : metrics.measured(systemDisk(data, { everyMs: checked.syncEveryMs, clock: systemClock, turn })),
     openState: () => openClaimed(checked),
     network: systemNetwork,
     wideArea: systemWideArea,
     isBusy: systemIsBusy,
     load: systemLoad(),
-    memory: () => ({ memoryBytes: process.memoryUsage.rss(), memoryBytesMax: memoryBytes() }),
+    memory: () => ({ memoryBytes: usedMemoryBytes(), memoryBytesMax: allowedMemoryBytes() }),
+    collectGarbage,
     openFiles,
     log,
     meter: metrics,
@@ -119,11 +121,6 @@ async function logOf({ logLevel: level, logEvents = true }: CheckedOptions): Pro
 function machineName(): string | undefined {
   const name = hostname()
   return Buffer.byteLength(name) <= limits.peerNameBytesMax ? name : undefined
-}
-
-function memoryBytes(): number {
-  const allowed = process.constrainedMemory()
-  return Math.min(totalmem(), allowed > 0 ? allowed : Number.POSITIVE_INFINITY)
 }
 
 async function addressesOf(name: string): Promise<string[]> {

@@ -34,8 +34,8 @@ export interface Timers {
   every(ms: number, act: () => void): Timer
   /**
    * Lets a long task yield to the event loop. Call it between the steps of the task, and await the result. It returns
-   * undefined until the current turn of the event loop has lasted `limits.turnMs`. After that, it returns a promise
-   * that lets other work and timers run first.
+   * undefined until the task has used up its share of the current turn of the event loop. After that, it returns a
+   * promise that lets other work and timers run first.
    */
   breathe(): Promise<void> | undefined
 }
@@ -175,6 +175,7 @@ export interface Ports<C extends Timers = Clock> {
   load?: (() => number) | undefined
   /** Returns the memory that the process uses, and the memory that it may use. */
   memory?(): { memoryBytes: number; memoryBytesMax: number }
+  collectGarbage?: (() => void) | undefined
   meter?: Meter
   tracer?: Tracer
 }

@@ -14,6 +14,7 @@ export interface PressureOptions {
   presence: Pick<Presence, 'onChange'>
   clock: Clock
   memory: Ports['memory']
+  collectGarbage?: Ports['collectGarbage']
   /** The watermark. The default is a share of the memory that the process may use. */
   memoryBytesMax: number | undefined
   onLimit: OnLimit
@@ -31,6 +32,7 @@ export class Pressure {
   readonly #offPresence: () => void
   #shortage: Shortage | undefined
   #endMemoryAlarm: (() => void) | undefined
+  #blockedMeasurements = 0
 
   constructor(options: PressureOptions) {
     this.#options = options
@@ -56,7 +58,10 @@ export class Pressure {
   }
 
   #measureMemory(): void {
-    const [{ memory, onLimit }, max = 0] = [this.#options, this.memoryBytesMax]
+    const [{ memory, collectGarbage, onLimit }, max = 0] = [this.#options, this.memoryBytesMax]
+    // A blocked peer allocates too little to cause a collection by itself.
+    const collectEvery = Math.ceil(limits.memoryCollectMs / limits.memoryMeasureMs)
+    if (this.#endMemoryAlarm !== undefined && ++this.#blockedMeasurements % collectEvery === 0) collectGarbage?.()
     const bytes = memory?.().memoryBytes ?? 0
     if (bytes > max) {
       const reason = `The process uses ${mebibytes(bytes)} of memory, above its watermark of ${mebibytes(max)}. Publishers are blocked until it uses less. Let consumers catch up, or raise --max-memory.`

@@ -6,9 +6,10 @@ import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import mqtt from 'mqtt'
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/base/limits.ts'
+import { usedMemoryBytes } from '../../node/network/host/memory.ts'
 import { serve } from '../../node/serve.ts'
 import { memoryDisk } from '../../node/storage/store/memory.ts'
-import { codeOf, peerOn } from '../helper/mesh.ts'
+import { codeOf, peerOf, peerOn } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { connectTo, received } from './amqp091/endpoint.ts'
@@ -17,6 +18,7 @@ import { endpointOf, refusalOf } from './openwire/endpoint.ts'
 
 const test = suite('gateway')
 const MiB = 2 ** 20
+const listen = '127.0.0.1:0'
 
 async function machineOf(use, options = {}) {
   const { clientBlockedMs } = limits
@@ -35,7 +37,7 @@ async function machineOf(use, options = {}) {
     machine.freeBytes = bytes
     return (await peer.status()).state
   }
-  const open = async (protocol) => use(await serve(peer, { protocol, listen: '127.0.0.1:0' }))
+  const open = async (protocol) => use(await serve(peer, { protocol, listen }))
   return { machine, peer, leave, open }
 }
 
@@ -109,6 +111,22 @@ test('an AMQP publisher waits while the process is above its memory watermark', 
   machine.memoryBytes = 90 * MiB
   await sending
   assert.equal([heard, (await peer.status()).troubles], [['low on memory', 'go on'], []])
+})
+
+test('the memory watermark of a real process lifts after a purge, although the allocator keeps the memory', async ({
+  use,
+}) => {
+  const peer = await peerOf(use, { maxMemoryBytes: usedMemoryBytes() + 150 * MiB })
+  const { channel, heard } = await amqpOf(use, async (protocol) => use(await serve(peer, { protocol, listen })))
+  const kept = Array.from({ length: 3_000 }, () => Buffer.alloc(100_000, 1))
+  // A later allocation keeps the allocator from shrinking its heap.
+  const last = Buffer.alloc(100_000, 1)
+  await until(async () => (await peer.status()).troubles.length > 0)
+  channel.sendToQueue('jobs', last)
+  await until(() => heard.length > 0)
+  kept.length = 0
+  await channel.waitForConfirms()
+  assert.equal(heard, ['low on memory', 'go on'])
 })
 
 test('the publishers of the other protocols are refused in a way that lets them try again', async ({ use }) => {

@@ -33,6 +33,10 @@ export const storeLimits = {
   memoryWatermarkShare: 0.8,
   memoryLiftShare: 0.95,
   memoryMeasureMs: 500,
+  /** How often a peer that is above its memory watermark collects garbage. */
+  memoryCollectMs: 3 * second,
+  /** Resident memory counts up to this multiple of the heap and the buffers. A busy peer measures about 2.5. */
+  memoryResidentFactorMax: 2.5,
   /** The speed of the scan for damaged data after a start. It leaves disk and CPU capacity for other work (guess). */
   scrubBytesPerSecond: 32 * MiB,
   /** The maximum size of one group commit, which limits the delay of the commit's first batch. */

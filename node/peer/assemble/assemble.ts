@@ -104,6 +104,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     presence,
     clock,
     memory: ports.memory,
+    collectGarbage: ports.collectGarbage,
     memoryBytesMax: options.maxMemoryBytes,
     onLimit: events.onLimit,
   })
