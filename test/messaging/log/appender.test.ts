@@ -90,4 +90,20 @@ test('a large record is not sent again while it may still be crossing a slow lin
   assert.equal([await sendsOf(600_000, 1, 6), await sendsOf(1_000, 200, 6)], [2, 2])
 })
 
+test('a gap is no definite refusal while an earlier block that timed out may still be stored', async () => {
+  let isSilent = true
+  const { appender, append, pass } = appenderTo(({ items }) => {
+    const refuse = () => appender.onOutcomes(items.map(({ number }) => ({ number, refusal: 'out-of-order' })))
+    if (!isSilent) queueMicrotask(refuse)
+    return true
+  })
+  const first = codeOf(append())
+  await pass(31)
+  assert.is(await first, 'ConfirmTimeout')
+  isSilent = false
+  assert.is(await codeOf(append()), 'ConfirmTimeout')
+  await pass(30)
+  assert.is(await append().catch(({ refusal }) => refusal), 'out-of-order')
+})
+
 test.run()

@@ -74,6 +74,11 @@ export class Appender {
   #isFlushing = false
   #answeredAt = 0
   #leaderlessSince: number | undefined
+  /**
+   * Until then, a gap can come from a block that we have failed and that may still be stored. Told `out-of-order`, a
+   * Kafka producer would send that block again with a new epoch, and so duplicate it.
+   */
+  #gapsUntil = Number.NEGATIVE_INFINITY
   #room: PromiseWithResolvers<void> | undefined
   #failure: { error: unknown } | undefined
 
@@ -167,7 +172,8 @@ export class Appender {
       this.#pending.delete(outcome.number)
       if ('offset' in outcome) pending.resolve(outcome.offset)
       // The leader may still accept a later copy of the block, so the outcome is unknown.
-      else if (isOutOfOrder && pending.sends > 1) pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
+      else if (isOutOfOrder && (pending.sends > 1 || this.#options.clock.now() < this.#gapsUntil))
+        pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
       else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
       else if ('closure' in outcome) pending.reject(this.#closed(pending, outcome.closure))
       else pending.reject(this.#conflict(pending, outcome.conflict))
@@ -193,7 +199,7 @@ export class Appender {
   /** Rejects the appends that have timed out, and retries the other appends. Call this every `limits.logTickMs`. */
   tick(): void {
     if (this.#pending.size === 0) return
-    const now = this.#options.clock.now()
+    const [now, before] = [this.#options.clock.now(), this.#pending.size]
     for (const [number, pending] of this.#pending) {
       if (now < pending.endsAt) continue
       this.#pending.delete(number)
@@ -206,6 +212,7 @@ export class Appender {
         pending.reject(this.#options.noMajority())
       }
     }
+    if (this.#pending.size < before) this.#gapsUntil = now + limits.confirmTimeoutMs
     this.#onRoom()
     if (this.#options.isSending()) this.#answeredAt = now
     // Resend everything after a long silence, because a message may have been lost when a link closed.
