@@ -196,10 +196,12 @@ test("a read-only user watches through RabbitMQ's and Pulsar's admin APIs, and c
     [`${rabbit}/queues/shop/orders`, 'DELETE'],
     [`${topics}/t`, 'DELETE'],
     [`${topics}/t/examinemessage`],
+    [`${endpoint}/admin/v2/namespaces/public/default/permissions`],
     [`${topics}/u/partitions?checkAllowAutoCreation=true`],
     [`${endpoint}/lookup/v2/topic/persistent/public/default/u`],
   ] as [string, string?][])
     assert.is((await ask(basic('viewer'), url, method)).status, 401, url)
+  assert.is((await read(`${endpoint}/admin/v2/namespaces/public/default`)).auth_policies, undefined)
   assert.equal(await read(topics), ['persistent://public/default/t'])
   assert.equal(changes, ['boss: PUT /admin/v2/persistent/public/default/t', 'boss: PUT /api/vhosts/new'])
   for (const url of [`${rabbit}/whoami`, topics]) {

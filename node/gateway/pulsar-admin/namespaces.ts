@@ -1,5 +1,6 @@
 /** The routes that treat all policies of a namespace together: creating the namespace, and reading it. */
 import { z } from 'zod'
+import { isReadOnly } from '../../broker/accounts.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { administeredNamespace, type Call, namespaceIn, type Routes, refuse } from './call.ts'
 import { cluster, type PolicyName, policies, queryParameters } from './options.ts'
@@ -25,6 +26,7 @@ export const namespaceRoutes: Routes = {
     const scope = call.broker.enter(anybody, await administeredNamespace(call))
     const fields: Record<string, unknown> = {}
     for (const [name, { field }] of policyRows) {
+      if (name === 'permissions' && isReadOnly(call.login.user)) continue
       const elsewhere = () =>
         (schemaRoutes[`GET namespaces/*/*/${name}`] ?? tenantRoutes[`GET namespaces/*/*/${name}`])?.(call)
       const value = namespacePolicyOf(name, scope.logs.defaults) ?? (await elsewhere())

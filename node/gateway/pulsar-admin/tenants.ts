@@ -1,6 +1,7 @@
 /** The routes for tenants, namespaces and permissions. */
 import { z } from 'zod'
 import type { TenantSummary } from '../../base/types.ts'
+import { isReadOnly } from '../../broker/accounts.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
 import { PulsarError } from '../pulsar/errors.ts'
 import { coreNamespaceOf, pulsarNamespaceOf } from '../pulsar/names.ts'
@@ -44,6 +45,7 @@ export const tenantRoutes: Routes = {
   },
   'GET namespaces/*/*/permissions': async (call) => {
     const name = await administeredNamespace(call)
+    if (isReadOnly(call.login.user)) refuse(401, 'The user is read-only')
     const granted = (await call.peer.users.list()).flatMap((user) =>
       user.rights
         .filter(({ namespace }) => namespace === name)
