@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert'
 import { connectPeer, startGateway } from '../../node/index.ts'
 import { Lag } from '../../node/messaging/group/delivery/lag.ts'
 import { serve } from '../../node/serve.ts'
+import { simulate } from '../../sim/index.ts'
 import { channelTo, endpointOf } from '../gateway/amqp091/endpoint.ts'
 import { addressesOf, codeOf, friendly, peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
@@ -250,5 +251,45 @@ test('the consumers of other protocols are listed with what they hold', async ({
   await records.return()
   await eventually(listed, [...ofQueues, ['mail 1']])
 })
+
+const inventoryOf = (peer) => new Promise((resolve) => peer.run(async (own) => resolve(await own.inventory())))
+
+test('a full peer does not count as a copy while the others go on', () =>
+  simulate({ peers: 3, seed: 1 }, async (world) => {
+    const [a, b] = world.peers
+    await a.queue('jobs', { engine: 'classic' }).send(1)
+    await a.log('events', { partitions: 1 }).create()
+    const copies = async () => {
+      await world.sleep(10_000)
+      const { queues, logs } = await inventoryOf(a)
+      return [queues.find(({ name }) => name === 'jobs').copies, logs[0].copies]
+    }
+    assert.equal(await copies(), [3, 3])
+    await b.fillDisk()
+    assert.equal(await copies(), [2, 2])
+    const shortfalls = await new Promise((resolve) => a.run(async (own) => resolve(await own.shortfalls())))
+    assert.equal(shortfalls.map(({ name, has }) => `${name} ${has}`).sort(), ['events 2', 'jobs 2'])
+    await b.freeDisk()
+    assert.equal(await copies(), [3, 3])
+  }))
+
+test('a peer that is cut off from the replicas reports no backlog, instead of 0', () =>
+  simulate({ peers: 5, seed: 1 }, async (world) => {
+    const [a] = world.peers
+    const names = Array.from({ length: 8 }, (_, at) => `jobs-${at}`)
+    for (const name of names) await a.queue(name, { engine: 'classic' }).send(1)
+    for (const name of names) await a.log(`log-${name}`, { partitions: 1 }).create()
+    await world.sleep(10_000)
+    const last = world.peers.at(-1)
+    const before = await inventoryOf(last)
+    assert.equal(new Set(before.logs.map(({ backlog }) => backlog)), new Set([0]))
+    await world.partition([last])
+    await world.sleep(60_000)
+    const { queues, logs } = await inventoryOf(last)
+    const backlogs = queues.filter(({ name }) => names.includes(name)).map(({ backlog }) => backlog)
+    assert.ok(backlogs.includes(undefined) && !backlogs.includes(0), JSON.stringify(backlogs))
+    const unknown = logs.filter(({ records }) => records === undefined)
+    assert.ok(unknown.length > 0 && unknown.every(({ backlog }) => backlog === undefined))
+  }))
 
 test.run()

@@ -41,8 +41,11 @@ function diskFindings(peer: InventoryPeer): Finding[] {
   if (isFull || peer.blockedBy === 'disk') {
     const why = isFull
       ? `below its watermark of ${bytesText(freeBytesMin)}`
-      : 'but the peer or half of the cluster is short of space'
-    return [wrong('disk-full', `${has}, ${why}. Its publishers are blocked, and consumers go on.`, remedy)]
+      : 'but the peer or half of the running peers are short of space'
+    const advice = isFull
+      ? remedy
+      : 'Free some space on the peers that are low on disk, or start the peers that are down. If there are none, check the quota of the file system.'
+    return [wrong('disk-full', `${has}, ${why}. Its publishers are blocked, and consumers go on.`, advice)]
   }
   if (freeBytes >= watermarksMin * freeBytesMin) return []
   return [risk('disk-nearly-full', `${has}. Publishers will be blocked below ${bytesText(freeBytesMin)}.`, remedy)]

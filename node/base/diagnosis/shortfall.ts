@@ -15,13 +15,16 @@ export function shortfallFindings({ shortfalls = [], members = [], queues = [], 
   const queueNames = new Set<string>(
     inventory?.queues.map(({ storedName }) => storedName) ?? queues.map(({ name }) => name),
   )
+  const isDiskLow = inventory?.peers.some(({ disk }) => disk !== undefined && disk.freeBytes < disk.freeBytesMin)
   return [...Map.groupBy(shortfalls, ({ kind }) => kind)].map(([kind, all]) => {
     const [cause, sentence] = subjects[kind]
     const worstFirst = all.toSorted((a, b) => a.has - b.has)
     return wrong(
       cause,
       `${sentence} ${listOf(worstFirst.map((each) => textOf(each, queueNames)))}.`,
-      adviceOf(members, all),
+      isDiskLow && members.every(({ state }) => state === 'running')
+        ? 'A peer that is low on disk does not count as a replica. Free some space there.'
+        : adviceOf(members, all),
     )
   })
 }

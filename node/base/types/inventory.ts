@@ -26,7 +26,7 @@ export interface InventoryItem {
   name: string
   /** The age of the oldest unacknowledged message that is due. For a log, the age of its oldest record. */
   oldestAgeMs: number | undefined
-  /** The number of running replicas. For a log, that of the partition with the fewest. */
+  /** The number of running replicas that have room for new messages. For a log, that of the partition with the fewest. */
   copies: number
 }
 
@@ -85,8 +85,8 @@ export interface InventoryLog extends InventoryItem {
   /** The number of offsets between the start and the end, over all partitions. */
   records: number | undefined
   bytes: number | undefined
-  /** The largest backlog of any group. */
-  backlog: number
+  /** The largest backlog of any group. Undefined if a partition or the coordinator of Kafka's groups did not answer. */
+  backlog: number | undefined
   /** Of the deliveries and acknowledgements, only those of shared groups and Pulsar subscriptions count. */
   rates: InventoryRates
 }
@@ -97,6 +97,7 @@ export interface InventorySubscription extends InventoryItem {
   /** The name of the topic or log within the namespace. `storedSource` has the namespace's prefix. */
   source: string
   storedSource: string
+  /** As in Kafka's tools, a group has no backlog in a partition before its first commit there. */
   backlog: number
   /** The progress since an earlier reading on this peer. Undefined in the first reading. */
   acknowledgedPerSecond: number | undefined

@@ -48,15 +48,16 @@ export function logGroupRows({ logs, clock }: InventoryParts): Promise<GroupRow[
       own.map((name) => standingOf(logs, partition, name.slice(progressPrefix.length))),
     )
     const key = partitionKeyOf(entry.id, partitionOf(partition.topic))
-    const ofKafka = (await coordinated(entry)).flatMap((group) => kafkaStandingOf(partition, key, group))
+    const groups = await coordinated(entry)
+    const ofKafka = groups?.flatMap((group) => kafkaStandingOf(partition, key, group)) ?? []
+    const about = { kind: 'log-group', source: partition.topic, rank: Number(partition.isLeading) } as const
     const rows: GroupRow[] = []
     for (const { next, ...standing } of [...standings.flat(), ...ofKafka]) {
       const time = standing.backlog === 0 ? undefined : await storedAt(partition, Math.max(next, partition.start))
       const done = partition.stored.chain.committedEnd - standing.backlog
-      const about = { kind: 'log-group', source: partition.topic, rank: Number(partition.isLeading) } as const
       rows.push({ ...about, ...standing, done, oldestAgeMs: ageOf(time, clock.now()) })
     }
-    return rows
+    return groups ? [...rows, { ...about, name: '', backlog: 0, done: 0, consumers: [], isEnd: true }] : rows
   })
 }
 
@@ -69,21 +70,21 @@ function* reported(logs: Logs): Generator<[Partition, LogEntry]> {
 }
 
 /** Asks the coordinator once for all logs, and for each log only if that answer was cut short. */
-function coordinatedGroups({ coordination }: Logs): (entry: LogEntry) => Promise<readonly GroupOnLog[]> {
-  const answers = new Map<string, Promise<readonly GroupOnLog[]>>()
+function coordinatedGroups({ coordination }: Logs): (entry: LogEntry) => Promise<readonly GroupOnLog[] | undefined> {
+  const answers = new Map<string, Promise<readonly GroupOnLog[] | undefined>>()
   const ask = (log: string) => {
     const asking =
       answers.get(log) ??
       coordination
         .ask('groupsOn', { log }, limits.inventoryCountMs / 2)
         .catch(expecting(...coordinatorErrors))
-        .then((answer) => answer?.groups ?? [])
+        .then((answer) => answer?.groups)
     answers.set(log, asking)
     return asking
   }
   return async ({ id }) => {
     const all = coordination.exists ? await ask('') : []
-    return all.length < limits.logGroupsListedMax ? all : ask(id)
+    return all === undefined || all.length < limits.logGroupsListedMax ? all : ask(id)
   }
 }
 

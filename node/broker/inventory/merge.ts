@@ -82,22 +82,26 @@ export class Merger {
   }
 
   async backlogs(): Promise<Backlogs> {
-    const [peers, queues, logs, subscriptions, sessions, quotas] = await Promise.all([
+    const [peers, queues, logs, groupRows, sessions, quotas] = await Promise.all([
       this.#peers(),
       this.queues(),
       this.#logs(),
-      this.#subscriptions(),
+      this.#list('subscriptions'),
       this.#sessions(),
       this.#quotas(),
     ])
+    const subscriptions = this.#subscriptions(groupRows.filter(({ isEnd }) => !isEnd))
     const bySource = Map.groupBy(subscriptions, ({ kind, storedSource }) => kind === 'log-group' && storedSource)
+    const complete = new Set(groupRows.flatMap(({ isEnd, source }) => (isEnd ? source : [])))
+    const counted = Map.groupBy(complete, (source) => this.#sourceOf({ kind: 'log-group', source }))
     for (const log of logs)
-      log.backlog = best(bySource.get(log.storedName), ({ backlog }) => [backlog, 0])?.backlog ?? 0
+      if (counted.get(log.storedName)?.length === log.partitions)
+        log.backlog = best(bySource.get(log.storedName), ({ backlog }) => [backlog, 0])?.backlog ?? 0
     return { peers, queues, logs, subscriptions, sessions, quotas }
   }
 
   async queues(): Promise<InventoryQueue[]> {
-    const { queues, logs, placement } = this.#parts
+    const { queues, logs, placement, members } = this.#parts
     const { catalog } = queues.rules
     const list = this.#list
     const [rows, temporary, consumers, flows] = await Promise.all([
@@ -115,12 +119,15 @@ export class Merger {
       consumers: withRemainder(consumersOf.get(storedName)?.map(({ queue: _, ...each }) => each) ?? [], inFlight),
     })
     const known = placement.known()
+    const away = members.entries.peers().filter((id) => members.cardOf(id) === undefined || members.isUnreachable(id))
+    const absent = away.filter((id) => members.entries.removalOf(id) !== 'done').length
     const names = new Set([...catalog.names(), ...logs.queues.names(), ...(byName.keys() as Iterable<TopicName>)])
     const durable = [...names]
       .filter((name) => !isOwn(name) && (logs.queues.has(name) || !placement.isDeleted(name)))
       .map((name): InventoryQueue => {
         const [log, row] = [logs.queues.catalog.find(name), rowOf(name)]
-        const isEmpty = row === undefined && log === undefined && !known.has(name)
+        // A queue has no topic before its first message. But its topic may also be on the absent members only.
+        const isEmpty = log === undefined && !known.has(name) && absent < Math.max(1, placement.keepOf(name))
         const { ready, inFlight, delayed, bytes } =
           row ?? (isEmpty ? { ready: 0, inFlight: 0, delayed: 0, bytes: 0 } : {})
         const deadLetterQueue = row?.deadLetter ?? queues.deadLetterOf(name)
@@ -172,7 +179,7 @@ export class Merger {
         offlinePartitions: topics.length - found.filter(({ isLeader }) => isLeader).length,
         records: isWhole ? sum(found, ({ records }) => records) : undefined,
         bytes: isWhole ? sum(found, ({ bytes }) => bytes) : undefined,
-        backlog: 0,
+        backlog: undefined,
         oldestAgeMs: oldestOf(found),
         copies: Math.min(...topics.map((topic) => this.#copiesOf(topic))),
         rates: ratesOf(topics.flatMap((topic) => flowsOf.get(topic) ?? []).map(({ readings }) => readings)),
@@ -181,14 +188,16 @@ export class Merger {
     return sorted(all)
   }
 
-  async #subscriptions(): Promise<InventorySubscription[]> {
-    const { logs, clock } = this.#parts
-    const sourceOf = ({ kind, source }: Listed<'subscriptions'>) => {
-      const entry = kind === 'log-group' ? logs.entries.ofTopic(source as TopicName) : undefined
-      return entry === undefined ? source : logs.entries.summaryOf(entry).name
-    }
-    const rows = (await this.#list('subscriptions')).filter((row) => !isOwn(sourceOf(row) as TopicName))
-    const [earlier, now] = [this.#samples, clock.now()]
+  readonly #sourceOf = ({ kind, source }: Pick<Listed<'subscriptions'>, 'kind' | 'source'>): string => {
+    const { entries } = this.#parts.logs
+    const entry = kind === 'log-group' ? entries.ofTopic(source as TopicName) : undefined
+    return entry === undefined ? source : entries.summaryOf(entry).name
+  }
+
+  #subscriptions(listed: readonly Listed<'subscriptions'>[]): InventorySubscription[] {
+    const sourceOf = this.#sourceOf
+    const rows = listed.filter((row) => !isOwn(sourceOf(row) as TopicName))
+    const [earlier, now] = [this.#samples, this.#parts.clock.now()]
     this.#samples = new Map()
     const all = Array.from(
       Map.groupBy(rows, (row) => `${row.kind} ${sourceOf(row)} ${row.name}`),
@@ -276,9 +285,9 @@ export class Merger {
   }
 
   #copiesOf(topic: TopicName): number {
-    const { presence, placement, members } = this.#parts
+    const { me, presence, placement, members } = this.#parts
     const others = presence.carriersOf(topic).filter((peer) => !members.isUnreachable(peer))
-    return others.length + Number(placement.isCarried(topic))
+    return [...others, ...(placement.isCarried(topic) ? [me] : [])].filter((peer) => !members.isLeftBehind(peer)).length
   }
 }
 

@@ -54,6 +54,8 @@ export const shapes = {
     done: count,
     oldestAgeMs,
     consumers: z.array(consumer.extend({ id: text })),
+    /** Marks a row that stands for no group, and says that all groups of the partition were counted. */
+    isEnd: z.boolean().optional(),
   }),
   sessions: z.object({
     namespace: text,

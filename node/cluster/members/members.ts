@@ -133,6 +133,11 @@ export class Members {
     return this.cardOf(peer)?.lowSince !== undefined
   }
 
+  /** Whether the other members go on accepting records that the peer may have no room for. */
+  isLeftBehind(peer: PeerId): boolean {
+    return this.isLowOnDisk(peer) && !this.areLowOnDisk
+  }
+
   /** Whether the peer has had room for longer than this peer, and therefore has the records that this peer refused. */
   hasOutlasted(peer: PeerId): boolean {
     const sinceOf = (each: PeerId) => this.cardOf(each)?.lowSince ?? Number.POSITIVE_INFINITY

@@ -1,6 +1,6 @@
 /** Lists the members of the cluster with their topics and votes, and finds missing replicas and voters. */
 
-import type { LogStatus, Member, PeerId, Shortfall } from '../../base/types.ts'
+import type { LogStatus, Member, PeerId, Shortfall, TopicName } from '../../base/types.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import type { Holdings } from '../../cluster/members/holdings.ts'
 import type { MembershipOptions } from './membership.ts'
@@ -34,7 +34,7 @@ export class MemberList {
     const running = ids.filter((id) => members.cardOf(id) !== undefined)
     const ofLogs = (await logs(isLocal)).flatMap(({ name, replicas, state }) =>
       state.map(({ partition, voters }): Shortfall => {
-        const has = voters.filter(({ isThere }) => isThere).length
+        const has = voters.filter(({ peer, isThere }) => isThere && !members.isLeftBehind(peer)).length
         const possible = Math.min(replicas, ids.length)
         // In a cluster of two peers, one peer is the voter, and the other stores a replica without voting.
         if (possible === 2 && voters.length === 1)
@@ -51,10 +51,11 @@ export class MemberList {
   }
 
   async #ofTopics(ids: readonly PeerId[]): Promise<Shortfall[]> {
-    const { members, holdings, placement, presence } = this.#options
+    const { me, members, holdings, placement, presence } = this.#options
     // A truncated presence card omits topics that its peer stores, so the replicas cannot be counted.
     if (members.cards().some(({ truncated }) => truncated)) return []
     const topics = placement.known()
+    const carriersOf = (name: TopicName) => [...presence.carriersOf(name), ...(placement.isCarried(name) ? [me] : [])]
     for (const id of ids)
       if (members.cardOf(id) === undefined) for (const topic of await holdings.of(id)) topics.add(topic)
     return [...topics]
@@ -62,7 +63,7 @@ export class MemberList {
       .map((name) => ({
         kind: 'topic',
         name,
-        has: presence.carriersOf(name).length + Number(placement.isCarried(name)),
+        has: carriersOf(name).filter((peer) => !members.isLeftBehind(peer)).length,
         wanted: Math.min(placement.keepOf(name), ids.length),
       }))
   }
