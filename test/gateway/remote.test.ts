@@ -85,6 +85,9 @@ test('a user works over TLS within its permissions and quotas, and its changes a
     'ann: POST /v1/log/create log="vhost-shop.ann.events"',
     'boss: POST /v1/users/password name="viewer"',
   ])
+  await first.namespaces.configure('shop', { maxQueues: 2 })
+  await shop.queue('ann.second').stats()
+  assert.match((await refusal(shop.queue('ann.third').stats())).message, 'quota of 2 queues')
   await first.namespaces.configure('shop', { maxBytesPerSecond: 1_000 })
   await jobs.send('x'.repeat(100_000))
   assert.match((await refusal(jobs.send(4))).message, 'quota of bytes per second')

@@ -7,6 +7,7 @@ import { reasonOf } from '../../base/wire/reason.ts'
 import { hasWildcard } from '../../base/wire/topic.ts'
 import type { Account } from '../../broker/accounts.ts'
 import type { Right } from '../../broker/permissions.ts'
+import { includes } from '../../broker/tenancy.ts'
 import type { Broker } from '../contract.ts'
 import { fieldsOf, type Level, levels, type Need, type Permission, type Permit } from './api/need.ts'
 
@@ -100,6 +101,17 @@ export class Caller implements Permit {
     }
     usage.charge(namespace, this.#unpaidBytes)
     this.#unpaidBytes = 0
+  }
+
+  requireQueueQuota(given: unknown): void {
+    const [broker, stored] = [this.#user?.broker, this.#text(given) as TopicName]
+    if (broker === undefined || broker.catalog.has(stored)) return
+    const isCounted = (name: TopicName) => !broker.catalog.kindsOf(name).includes('dead-letters')
+    for (const allowance of broker.tenancy.allowances(namespaceOf(stored), 'maxQueues')) {
+      const names = broker.catalog.names().filter((name) => includes(allowance, namespaceOf(name)) && isCounted(name))
+      const sentence = `the ${allowance.kind} ${quoted(allowance.name)} has reached its quota of ${allowance.max} queues`
+      if (names.length >= allowance.max) throw new GrapevineError('ApiFailed', sentence, { status: 507 })
+    }
   }
 
   logNameOf(partition: unknown): string | undefined {

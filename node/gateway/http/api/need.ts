@@ -27,6 +27,8 @@ export interface Permit {
   /** Counts the request against the namespace's quotas of storage and rate. Throws with status 507 or 429. */
   spend(namespace: unknown): void
   hasQueue(stored: unknown): boolean
+  /** Throws with status 507 if the queue is new, and its namespace or tenant has reached its quota of queues. */
+  requireQueueQuota(stored: unknown): void
   /** `partition` is `LOG_ID.NUMBER`. */
   logNameOf(partition: unknown): string | undefined
 }
@@ -85,6 +87,7 @@ function hasSettings(options: unknown): boolean {
 export function onQueue(permission: Permission, field = 'queue'): Rule {
   return all(on(permission, field), onAny('write', 'deadLetter', 'options'), (input, permit) => {
     if (hasSettings(input.options) || !permit.hasQueue(input[field])) permit.require('configure', input[field])
+    permit.requireQueueQuota(input[field])
   })
 }
 
