@@ -12,8 +12,14 @@ interface Sender {
   rate: number
   /** The time at which the limit has paid for all bytes. */
   paidAt: number
-  /** When the pauses of its connections end. */
-  pauses: number[]
+  /** When the pause of each waiting publisher ends. */
+  pauses: Map<unknown, number>
+}
+
+/** A connection, or the requests that send to one queue. Each gets an equal share of its namespace's rate. */
+export interface Publisher {
+  readonly id: unknown
+  readonly waitMsMax: number
 }
 
 /** The limit changes by these factors in each step. */
@@ -27,30 +33,34 @@ const idleRate = 0.01
 export class FairShare {
   readonly #clock: Clock
   readonly #load: Ports['load']
+  readonly #isDelivering: () => boolean
   readonly #senders = new Map<string, Sender>()
   #rateMax = Number.POSITIVE_INFINITY
   #steppedAt = 0
   #timer: Timer | undefined
 
   /** `clock` is monotonic. Without `load`, nobody is slowed. */
-  constructor(clock: Clock, load: Ports['load']) {
+  constructor(clock: Clock, load: Ports['load'], isDelivering: () => boolean) {
+    this.#isDelivering = isDelivering
     this.#clock = clock
     this.#load = load
   }
 
   /** Counts published bytes. Returns for how many ms the peer must now stop reading from the publisher. */
-  charge(namespace: string, bytes: number, waitMsMax: number = limits.fairWaitMsMax): number {
+  charge(namespace: string, bytes: number, publisher: Publisher): number {
     if (this.#load === undefined) return 0
     const now = this.#clock.now()
-    const sender = this.#senders.get(namespace) ?? { bytes: 0, rate: 0, paidAt: 0, pauses: [] }
+    const sender = this.#senders.get(namespace) ?? { bytes: 0, rate: 0, paidAt: 0, pauses: new Map() }
     this.#senders.set(namespace, sender)
     sender.bytes += bytes
     sender.paidAt = Math.max(sender.paidAt, now - limits.fairStepMs / 2) + bytes / this.#rateMax
     if (this.#timer === undefined) this.#plan(now)
-    // A connection waits only for its own bytes, at an equal share, so a light one passes the heavy ones.
-    const shareMs = ((sender.pauses.length + 1) * bytes) / this.#rateMax
-    const waitMs = Math.min(waitMsMax, sender.paidAt - now, shareMs)
-    if (waitMs >= 1) sender.pauses.push(now + waitMs)
+    // A publisher waits only for its own bytes, so a light one passes the heavy ones.
+    const [{ pauses }, { id, waitMsMax }] = [sender, publisher]
+    const shares = pauses.size + Number(!pauses.has(id))
+    const ownMs = Math.max(0, (pauses.get(id) ?? now) - now) + (shares * bytes) / this.#rateMax
+    const waitMs = Math.min(waitMsMax, sender.paidAt - now, ownMs)
+    if (waitMs > 0) pauses.set(id, now + waitMs)
     return waitMs
   }
 
@@ -70,16 +80,18 @@ export class FairShare {
     for (const [namespace, sender] of this.#senders) {
       sender.rate += smoothing * (sender.bytes / ms - sender.rate)
       sender.bytes = 0
-      sender.pauses = sender.pauses.filter((endsAt) => endsAt > now)
       // The debt ends with the last pause, or it would grow whenever a pause is cut short.
-      sender.paidAt = Math.min(
-        sender.paidAt,
-        sender.pauses.reduce((a, b) => Math.max(a, b), now + limits.fairWaitMsMax),
-      )
+      let paidAtMax = now + limits.fairWaitMsMax
+      for (const [id, endsAt] of sender.pauses)
+        if (endsAt > now) paidAtMax = Math.max(paidAtMax, endsAt)
+        else sender.pauses.delete(id)
+      sender.paidAt = Math.min(sender.paidAt, paidAtMax)
       if (sender.rate < idleRate) this.#senders.delete(namespace)
       else [first, second] = [Math.max(first, sender.rate), Math.max(second, Math.min(first, sender.rate))]
     }
-    this.#rateMax = this.#nextRateMax(ms - limits.fairStepMs > limits.fairLateMs, first, second)
+    const lateMs = ms - limits.fairStepMs
+    const isLate = lateMs > limits.fairLateMs || (lateMs > limits.fairDeliveryLateMs && this.#isDelivering())
+    this.#rateMax = this.#nextRateMax(isLate, first, second)
     this.#timer = undefined
     if (this.#senders.size > 0) this.#plan(now)
     else this.#rateMax = Number.POSITIVE_INFINITY

@@ -8,7 +8,7 @@ import type { Clock, Ports, Timer } from '../base/ports.ts'
 import type { Subject } from '../cluster/members/calls.ts'
 import type { Connections } from './connections.ts'
 import { BrokerError } from './errors.ts'
-import { FairShare } from './fair-share.ts'
+import { FairShare, type Publisher } from './fair-share.ts'
 import { type Holder, includes, type Tenancy } from './tenancy.ts'
 
 const storageCalls: Subject<Holder, number> = {
@@ -23,6 +23,7 @@ export interface UsageOptions {
   /** A monotonic clock. */
   clock: Clock
   load?: Ports['load']
+  isDelivering(): boolean
   /** Yields the size of each topic, queue and partition that this peer stores. */
   stored(): Iterable<{ namespace: string; bytes: number }>
 }
@@ -44,17 +45,17 @@ export class Usage {
 
   constructor(options: UsageOptions) {
     this.#options = options
-    this.#fairShare = new FairShare(options.clock, options.load)
+    this.#fairShare = new FairShare(options.clock, options.load, options.isDelivering)
     options.connections.serve(storageCalls, (holder) => this.#storedHere(holder))
   }
 
   /**
-   * Counts bytes that a client has sent. Returns for how many ms the peer must now stop reading from the client. With a
-   * `fairWaitMsMax` of 0, only quotas apply.
+   * Counts bytes that a client has sent. Returns for how many ms the peer must now stop reading from the client. Without
+   * a `publisher`, only quotas apply.
    */
-  charge(namespace: string, bytes: number, fairWaitMsMax: number = limits.fairWaitMsMax): number {
+  charge(namespace: string, bytes: number, publisher?: Publisher): number {
     const { tenancy, clock } = this.#options
-    let waitMs = fairWaitMsMax > 0 ? Math.max(0, this.#fairShare.charge(namespace, bytes, fairWaitMsMax)) : 0
+    let waitMs = publisher ? Math.max(0, this.#fairShare.charge(namespace, bytes, publisher)) : 0
     for (const allowance of tenancy.allowances(namespace, 'maxBytesPerSecond')) {
       const [key, now] = [keyOf(allowance), clock.now()]
       const [debt, { max }] = [this.#debts.get(key), allowance]

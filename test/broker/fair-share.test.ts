@@ -1,14 +1,16 @@
 /** Namespaces offer bytes to a peer that can take 50,000 per ms. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
 import { FairShare } from '../../node/broker/fair-share.ts'
 import { handClock } from '../helper/clock.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('broker')
 const capacity = 50_000
+const as = (id) => ({ id, waitMsMax: limits.fairWaitMsMax })
 
 /** Returns the share of its offer that each namespace gets through in the last of `seconds`. */
-function sharesOf(offers, { seconds = 5, stallMs = 0 } = {}) {
+function sharesOf(offers, { seconds = 5, stallMs = 0, isDelivering = false } = {}) {
   const clock = handClock()
   let [worked, since] = [0, clock.now()]
   const load = () => {
@@ -16,7 +18,7 @@ function sharesOf(offers, { seconds = 5, stallMs = 0 } = {}) {
     ;[worked, since] = [0, clock.now()]
     return share
   }
-  const fairShare = new FairShare(clock, load)
+  const fairShare = new FairShare(clock, load, () => isDelivering)
   const senders = offers.map((offer) => ({ offer, pausedUntil: 0, sent: 0 }))
   for (let ms = 0; ms < 1_000 * seconds; ms++) {
     const ready = senders.filter(({ pausedUntil }) => pausedUntil <= clock.now())
@@ -25,7 +27,7 @@ function sharesOf(offers, { seconds = 5, stallMs = 0 } = {}) {
       const bytes = sender.offer * Math.min(1, capacity / offered)
       worked += bytes
       if (ms >= 1_000 * (seconds - 1)) sender.sent += bytes
-      sender.pausedUntil = clock.now() + fairShare.charge(String(senders.indexOf(sender)), bytes)
+      sender.pausedUntil = clock.now() + fairShare.charge(String(senders.indexOf(sender)), bytes, as(sender))
     }
     if (ms % 100 === 0) clock.stand(stallMs)
     clock.pass(1)
@@ -54,13 +56,23 @@ test('a peer whose timers are late slows even a single namespace, but never stop
   assert.ok(share > 0.01 && share < 0.5, `${share}`)
 })
 
+test('a slight lateness slows publishers only on a peer that has consumers', () => {
+  const shareOf = (isDelivering) => sharesOf([capacity], { stallMs: 160, isDelivering })[0]
+  assert.is(shareOf(false), 1)
+  assert.ok(shareOf(true) < 0.5)
+})
+
 test('lasting lateness slows heavy connections far below 2 MB a second, and a light one passes them', () => {
   const clock = handClock()
-  const fairShare = new FairShare(clock, () => 1)
+  const fairShare = new FairShare(
+    clock,
+    () => 1,
+    () => true,
+  )
   const heavy = Array.from({ length: 8 }, () => ({ pausedUntil: 0, bytes: 0 }))
   for (let step = 0; step < 200; step++) {
     for (const each of heavy.filter(({ pausedUntil }) => pausedUntil <= clock.now())) {
-      each.pausedUntil = clock.now() + fairShare.charge('shop', 65_536)
+      each.pausedUntil = clock.now() + fairShare.charge('shop', 65_536, as(each))
       if (step >= 100) each.bytes += 65_536
     }
     clock.stand(299)
@@ -68,7 +80,9 @@ test('lasting lateness slows heavy connections far below 2 MB a second, and a li
   }
   const perSecond = heavy.reduce((sum, { bytes }) => sum + bytes, 0) / 30
   assert.ok(perSecond > 50_000 && perSecond < 250_000, `${perSecond}`)
-  assert.ok(fairShare.charge('shop', 1_000) < 200)
+  assert.ok(fairShare.charge('shop', 1_000, as('light')) < 200)
+  const waits = Array.from({ length: 10 }, () => fairShare.charge('shop', 1_000, as('requests')))
+  assert.ok(waits[9] > 9 * waits[0], 'the requests of one publisher share one share')
   fairShare.close()
 })
 

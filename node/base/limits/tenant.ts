@@ -18,7 +18,13 @@ export const tenantLimits = {
    * longer, because no heartbeats or acknowledgements are behind it.
    */
   fairStepMs: 100,
-  fairLateMs: 100,
+  fairLateMs: 200,
+  /**
+   * Replaces `fairLateMs` for `fairDeliveringMs` after a queue's delivery, which needs many turns of the event loops of
+   * several peers. In `sim/bench/night.ts overload`, 40 kept the consumers going, and 100 did not.
+   */
+  fairDeliveryLateMs: 40,
+  fairDeliveringMs: 60 * second,
   fairLoadMax: 0.75,
   /** Only lasting lateness slows a namespace below this rate. */
   fairBytesPerSecondLow: 2_000 * KiB,

@@ -8,6 +8,7 @@ export class Throttle {
   readonly #usage: Pick<Usage, 'charge' | 'wait'>
   readonly #clock: Clock
   readonly #onChange: () => void
+  readonly #publisher = { id: this, waitMsMax: limits.fairWaitMsMax }
   #timer: Timer | undefined
   #endsAt = 0
   #uncharged = 0
@@ -34,7 +35,7 @@ export class Throttle {
   }
 
   charge(namespace: string, bytes: number, isPublishing = true): void {
-    const waitMs = this.#usage.charge(namespace, bytes, isPublishing ? limits.fairWaitMsMax : 0)
+    const waitMs = this.#usage.charge(namespace, bytes, isPublishing ? this.#publisher : undefined)
     if (waitMs < 1) return
     const endsAt = this.#clock.now() + waitMs
     if (this.#timer !== undefined && endsAt <= this.#endsAt) return

@@ -252,7 +252,7 @@ export class Queues {
   async admit({ name }: SqsQueue, bytes: number): Promise<void> {
     const { usage } = this.#broker
     usage.requireStorage(namespaceOf(name))
-    const waitMs = usage.charge(namespaceOf(name), bytes, limits.fairRequestWaitMsMax)
+    const waitMs = usage.charge(namespaceOf(name), bytes, { id: name, waitMsMax: limits.fairRequestWaitMsMax })
     if (waitMs >= 1) await new Promise<void>((resolve) => usage.wait(namespaceOf(name), waitMs, resolve))
   }
 

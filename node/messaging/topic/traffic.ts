@@ -64,6 +64,10 @@ export class Flow {
     this.add('storedBytes', bytes)
   }
 
+  get deliveredAt(): number | undefined {
+    return this.#tallies.delivered?.lastAt
+  }
+
   readings(now: number): FlowReadings {
     const tallies = Object.entries(this.#tallies)
     return Object.fromEntries(tallies.map(([event, each]) => [event, [each.total, each.perSecond(now), each.lastAt]]))
@@ -92,6 +96,12 @@ export class Traffic {
     const flow = new Flow(this.#clock, kind === 'namespace' ? undefined : this.of('namespace', namespaceOf(name)))
     setBounded(this.flows[kind], name, flow, limits.flowsMax)
     return flow
+  }
+
+  /** Whether a consumer on this peer has received a message of a queue within `ms`. */
+  hasDelivered(ms: number): boolean {
+    const since = this.#clock.now() - ms
+    return this.flows.namespace.values().some(({ deliveredAt = since }) => deliveredAt > since)
   }
 
   /** What the flow counts is also added to `whole`. */

@@ -1,3 +1,4 @@
+import { limits } from '../../base/limits.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { schedulesTopic } from '../../base/wire/topic.ts'
@@ -80,6 +81,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     connections,
     clock: host.clock,
     load: ports.load,
+    isDelivering: () => rooms.topics.traffic.hasDelivered(limits.fairDeliveringMs),
     stored: () => storedSizes(rooms),
   })
   onClose(() => usage.close())
