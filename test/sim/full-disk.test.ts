@@ -70,4 +70,27 @@ for (const [name, options] of Object.entries(queues))
       { deadlineMs: 120_000 },
     )
 
+test('a resting member hands over its slots when its full disk refuses the only new message', () =>
+  simulate({ peers: 3, seed: 1 }, async (world) => {
+    const [full, sender] = world.peers
+    const received = new Set()
+    for (const each of world.peers)
+      each.run(async (peer) => {
+        for await (const message of peer.queue('jobs', { engine: 'classic', fifo: true }).consume()) {
+          received.add(message.value)
+          await message.ack()
+        }
+      })
+    await world.sleep(30_000)
+    await full.fillDisk()
+    for (let id = 0; id < 4; id++) {
+      await world.sleep(30_000)
+      await sender.queue('jobs', { fifo: true }).send(id, { groupId: `g${id}` })
+      await world.until(() => received.has(id), { what: `message ${id}` })
+      await full.freeDisk()
+      await world.sleep(30_000)
+      await full.fillDisk()
+    }
+  }))
+
 test.run()

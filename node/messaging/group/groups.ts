@@ -88,6 +88,10 @@ export class Groups {
     this.#cleanup = new QueueCleanup(this.#parts, this.#overviews, attributesOf)
   }
 
+  wakeOn(topic: TopicName): void {
+    for (const member of this.#members.values()) if (member.options.topic === topic) member.wakeUp()
+  }
+
   /** Returns the `Group` object that applications use. Throws `InvalidOption`, `InvalidTopic` or `GroupConflict`. */
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown> {
     const checked = checkGroupOptions(topic, name, options)

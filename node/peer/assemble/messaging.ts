@@ -120,7 +120,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
     recovery: () => commits.recovery,
     isAnyLowOnDisk: () => members.isAnyLowOnDisk,
-    yieldsTo: (peer, topic) => store.space.refused.has(topic) && members.hasOutlasted(peer),
+    hasRefused: (topic) => store.space.refused.has(topic),
+    hasOutlasted: (peer) => members.hasOutlasted(peer),
     sendDeadLetter: (member, ...dead) =>
       deadLetters.sendOf({ ...member.options, rules: queues.rulesOf(member) }, ...dead),
   })

@@ -38,9 +38,8 @@ export class Beating {
   #yieldOnFullDisk(now: number): void {
     const { parts, options, roster, consumers, lastBeats } = this.#core
     const wasYielding = this.isYielding
-    this.isYielding = roster
-      .active(now)
-      .some((peer) => lastBeats.isServing(peer) && parts.yieldsTo?.(peer, options.topic))
+    const mayTakeOver = (peer: PeerId) => lastBeats.isServing(peer) && parts.hasOutlasted?.(peer)
+    this.isYielding = parts.hasRefused?.(options.topic) === true && roster.active(now).some(mayTakeOver)
     if (this.isYielding) roster.leave()
     else if (wasYielding && consumers.isActive) this.activate()
   }
@@ -70,7 +69,9 @@ export class Beating {
     reports.write()
     const tails = beat.known && controlLog.versionVectorOf((beat.silent ?? []).map(([peer]) => peer))
     const isUpToDate = controlLog.unread === 0 && !this.#core.isBehind
-    const mayRest = isUpToDate && consumers.isActive && rest.mayRest(beat, now)
+    // Refused records may wait in our slots, and only the heartbeats of the others say who can take those over.
+    const mayMissRecords = parts.hasRefused?.(options.topic) === true && beat.held.length > 0
+    const mayRest = isUpToDate && consumers.isActive && !mayMissRecords && rest.mayRest(beat, now)
     const rests = mayRest ? { rests: parts.pulses.run } : {}
     const message = {
       type: 'beat' as const,

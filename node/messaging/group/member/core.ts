@@ -66,8 +66,9 @@ export interface MemberParts {
   random: Random
   onMisbehaved(peer: PeerId, reason: string): void
   isRemoved?: (peer: PeerId) => boolean
-  /** Whether this peer's disk has refused records of the topic that the other peer has stored. */
-  yieldsTo?: (peer: PeerId, topic: TopicName) => boolean
+  /** Whether this peer's full disk has refused records of the topic, and whether the other peer has stored them. */
+  hasRefused?: (topic: TopicName) => boolean
+  hasOutlasted?: (peer: PeerId) => boolean
   isAnyLowOnDisk?: () => boolean
   onLimit: OnLimit
   newLoadBudget(): LoadBudget
