@@ -110,6 +110,7 @@ test(`among ${queueCount} queues, the console shows each user what is stuck and 
   await page.locator('pre').getByText(markup).waitFor()
   await look('schema')
   await button(page, /^Sign out viewer/).click()
+  await page.getByText('This browser is not signed in.').waitFor()
 
   await go('overview')
   await signIn('ann')

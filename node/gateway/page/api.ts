@@ -21,6 +21,8 @@ export class ApiError extends Error {
   }
 }
 
+const session = new AbortController()
+
 export function codeInAddress(): string | undefined {
   return /^#([\w-]{32})$/.exec(location.hash)?.[1]
 }
@@ -55,8 +57,10 @@ export async function signIn(proof: { word: string } | { user: string; password:
 }
 
 export async function signOut(): Promise<void> {
+  // Other requests would be refused from now on, and the page would report that before it reloads.
+  session.abort()
   try {
-    await post('/v1/session/end')
+    await ask('/v1/session/end', { ...postOf({}), signal: null })
   } finally {
     localStorage.removeItem(tokenKey)
     location.reload()
@@ -68,17 +72,22 @@ export function get<T>(path: string): Promise<T> {
 }
 
 export function post<T>(path: string, body: object = {}): Promise<T> {
-  return ask(path, { method: 'POST', body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })
+  return ask(path, postOf(body))
+}
+
+function postOf(body: object): Parameters<typeof ask>[1] {
+  return { method: 'POST', body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
 }
 
 async function ask<T>(path: string, options: RequestInit & { headers?: Record<string, string> }): Promise<T> {
-  const token = localStorage.getItem(tokenKey)
+  const [token, { signal = session.signal }] = [localStorage.getItem(tokenKey), options]
   let response: Response
   let answer: unknown
   try {
-    response = await fetch(path, { ...options, headers: { ...options.headers, authorization: `Bearer ${token}` } })
+    response = await fetch(path, { ...options, signal, headers: { ...options.headers, authorization: `Bearer ${token}` } })
     answer = await response.json()
   } catch {
+    if (signal?.aborted) return new Promise(() => undefined)
     throw new ApiError(0, { code: 'ApiFailed', message: 'the peer does not respond', data: {} })
   }
   if (!response.ok) throw new ApiError(response.status, answer as Failure)
