@@ -1,7 +1,7 @@
 /**
  * Slows the heaviest publishers while the peer is overloaded, so that heartbeats, deliveries and other namespaces keep
- * their turn. One rate limits every namespace. It falls while the peer is overloaded, and rises otherwise. The state is
- * local. See docs/tenants.md, "Floods".
+ * their turn. One rate limits the namespace that floods the peer, and a multiple of it the others. It falls while the
+ * peer is overloaded, and rises otherwise. The state is local. See docs/tenants.md, "Floods".
  */
 import { limits } from '../base/limits.ts'
 import type { Clock, Ports, Timer } from '../base/ports.ts'
@@ -14,6 +14,8 @@ interface Sender {
   paidAt: number
   /** When the pause of each waiting publisher ends. */
   pauses: Map<unknown, number>
+  /** Until then, a quota holds the namespace back, so slowing another would not help it. */
+  heldUntil: number
 }
 
 /** A connection, or the requests that send to one queue. Each gets an equal share of its namespace's rate. */
@@ -26,6 +28,13 @@ export interface Publisher {
 const [fall, rise] = [0.8, 1.1]
 /** The factors for a low limit on a busy peer. One late timer can have other causes, and must not cost much. */
 const [slowFall, slowRise] = [0.94, 1.02]
+/**
+ * A flood keeps this share of the next namespace's rate. A publisher that awaits its confirmations needs more of the
+ * peer's time for each byte, so equal rates would leave it less than half. Another namespace counts as the flood from
+ * `floodFactor` times the flood's rate, which its own limit must allow.
+ */
+const [floodShare, floodFactor, othersFactor] = [0.5, 2.5, 4]
+const trickleShare = 0.05
 const smoothing = 0.3
 /** A namespace below this many bytes per ms is forgotten. */
 const idleRate = 0.01
@@ -35,6 +44,7 @@ export class FairShare {
   readonly #load: Ports['load']
   readonly #isDelivering: () => boolean
   readonly #senders = new Map<string, Sender>()
+  #flood: Sender | undefined
   #rateMax = Number.POSITIVE_INFINITY
   #steppedAt = 0
   #timer: Timer | undefined
@@ -47,18 +57,20 @@ export class FairShare {
   }
 
   /** Counts published bytes. Returns for how many ms the peer must now stop reading from the publisher. */
-  charge(namespace: string, bytes: number, publisher: Publisher): number {
+  charge(namespace: string, bytes: number, publisher: Publisher, quotaWaitMs = 0): number {
     if (this.#load === undefined) return 0
     const now = this.#clock.now()
-    const sender = this.#senders.get(namespace) ?? { bytes: 0, rate: 0, paidAt: 0, pauses: new Map() }
+    const sender = this.#senders.get(namespace) ?? { bytes: 0, rate: 0, paidAt: 0, pauses: new Map(), heldUntil: 0 }
     this.#senders.set(namespace, sender)
     sender.bytes += bytes
-    sender.paidAt = Math.max(sender.paidAt, now - limits.fairStepMs / 2) + bytes / this.#rateMax
+    if (quotaWaitMs > 0) sender.heldUntil = now + quotaWaitMs + limits.fairStepMs
+    const rateMax = this.#rateMax * (sender === this.#flood ? 1 : othersFactor)
+    sender.paidAt = Math.max(sender.paidAt, now - limits.fairStepMs / 2) + bytes / rateMax
     if (this.#timer === undefined) this.#plan(now)
     // A publisher waits only for its own bytes, so a light one passes the heavy ones.
     const [{ pauses }, { id, waitMsMax }] = [sender, publisher]
     const shares = pauses.size + Number(!pauses.has(id))
-    const ownMs = Math.max(0, (pauses.get(id) ?? now) - now) + (shares * bytes) / this.#rateMax
+    const ownMs = Math.max(0, (pauses.get(id) ?? now) - now) + (shares * bytes) / rateMax
     const waitMs = Math.min(waitMsMax, sender.paidAt - now, ownMs)
     if (waitMs > 0) pauses.set(id, now + waitMs)
     return waitMs
@@ -76,7 +88,6 @@ export class FairShare {
   #step(): void {
     const now = this.#clock.now()
     const ms = Math.max(1, now - this.#steppedAt)
-    let [first, second] = [0, 0]
     for (const [namespace, sender] of this.#senders) {
       sender.rate += smoothing * (sender.bytes / ms - sender.rate)
       sender.bytes = 0
@@ -86,10 +97,16 @@ export class FairShare {
         if (endsAt > now) paidAtMax = Math.max(paidAtMax, endsAt)
         else sender.pauses.delete(id)
       sender.paidAt = Math.min(sender.paidAt, paidAtMax)
-      if (sender.rate < idleRate) this.#senders.delete(namespace)
-      else [first, second] = [Math.max(first, sender.rate), Math.max(second, Math.min(first, sender.rate))]
+      if (sender.rate >= idleRate) continue
+      this.#senders.delete(namespace)
+      if (sender === this.#flood) this.#flood = undefined
     }
-    const lateMs = ms - limits.fairStepMs
+    const senders = [...this.#senders.values()].sort((a, b) => b.rate - a.rate)
+    if ((senders[0]?.rate ?? 0) > floodFactor * (this.#flood?.rate ?? 0)) this.#flood = senders[0]
+    const [first, lateMs] = [this.#flood?.rate ?? 0, ms - limits.fairStepMs]
+    const next = senders.find((each) => each !== this.#flood && each.heldUntil <= now)?.rate ?? 0
+    // A trickle suffers only from long turns of the event loop.
+    const second = next > first * trickleShare || lateMs > limits.turnMs ? next : 0
     const isLate = lateMs > limits.fairLateMs || (lateMs > limits.fairDeliveryLateMs && this.#isDelivering())
     this.#rateMax = this.#nextRateMax(isLate, first, second)
     this.#timer = undefined
@@ -97,14 +114,13 @@ export class FairShare {
     else this.#rateMax = Number.POSITIVE_INFINITY
   }
 
-  /** `first` and `second` are the rates of the two heaviest namespaces. */
+  /** `first` is the rate of the flood, and `second` that of the heaviest namespace that it may harm. */
   #nextRateMax(isLate: boolean, first: number, second: number): number {
     const [rateMax, low] = [this.#rateMax, limits.fairBytesPerSecondLow / 1_000]
     const isBusy = (this.#load?.() ?? 0) > limits.fairLoadMax
     const lowered = Math.min(rateMax, first) * fall
     if (isLate) return Math.max(lowered, Math.min(rateMax, low) * slowFall, limits.fairBytesPerSecondMin / 1_000)
-    // Unless the whole peer is late, a namespace is slowed only to the rate of the next one.
-    if (isBusy && second > 0) return Math.max(lowered, Math.min(rateMax * slowRise, low), second * rise)
+    if (isBusy && second > 0) return Math.max(lowered, Math.min(rateMax * slowRise, low), second * floodShare)
     if (isBusy && rateMax < low) return rateMax * slowRise
     return rateMax > 4 * first ? Number.POSITIVE_INFINITY : rateMax * rise
   }

@@ -55,7 +55,7 @@ export class Usage {
    */
   charge(namespace: string, bytes: number, publisher?: Publisher): number {
     const { tenancy, clock } = this.#options
-    let waitMs = publisher ? Math.max(0, this.#fairShare.charge(namespace, bytes, publisher)) : 0
+    let waitMs = 0
     for (const allowance of tenancy.allowances(namespace, 'maxBytesPerSecond')) {
       const [key, now] = [keyOf(allowance), clock.now()]
       const [debt, { max }] = [this.#debts.get(key), allowance]
@@ -65,7 +65,7 @@ export class Usage {
       this.#debts.set(key, { max, paidAt })
       waitMs = Math.max(waitMs, paidAt - now)
     }
-    return waitMs
+    return publisher ? Math.max(waitMs, this.#fairShare.charge(namespace, bytes, publisher, waitMs)) : waitMs
   }
 
   /** Waits for the time that `charge` has returned. Ends early if an administrator changes the rate meanwhile. */

@@ -44,6 +44,10 @@ test('nobody is slowed while the peer has time', () => {
   assert.equal(sharesOf([30_000, 5_000]), [1, 1])
 })
 
+test('a trickle in another namespace does not slow a publisher whose turns are short', () => {
+  assert.equal(sharesOf([45_000, 100]), [1, 1])
+})
+
 test('a flood is slowed, and leaves its neighbour more than its share by arrival', () => {
   const [flood, quiet] = sharesOf([200_000, 15_000])
   // In the order of arrival, the neighbour would get 23 % through.
