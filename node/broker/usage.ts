@@ -50,8 +50,8 @@ export class Usage {
   }
 
   /**
-   * Counts bytes that a client has sent. Returns for how many ms the peer must now stop reading from the client. Without
-   * a `publisher`, only quotas apply.
+   * Counts bytes that a client has sent. Returns for how many ms the peer must now stop reading from the client.
+   * Without a `publisher`, only quotas apply.
    */
   charge(namespace: string, bytes: number, publisher?: Publisher): number {
     const { tenancy, clock } = this.#options

@@ -26,7 +26,7 @@ export interface InventoryItem {
   name: string
   /** The age of the oldest unacknowledged message that is due. For a log, the age of its oldest record. */
   oldestAgeMs: number | undefined
-  /** The number of running replicas that have room for new messages. For a log, that of the partition with the fewest. */
+  /** The number of running replicas that accept new messages. For a log, that of the partition with the fewest. */
   copies: number
 }
 

@@ -84,7 +84,11 @@ async function ask<T>(path: string, options: RequestInit & { headers?: Record<st
   let response: Response
   let answer: unknown
   try {
-    response = await fetch(path, { ...options, signal, headers: { ...options.headers, authorization: `Bearer ${token}` } })
+    response = await fetch(path, {
+      ...options,
+      signal,
+      headers: { ...options.headers, authorization: `Bearer ${token}` },
+    })
     answer = await response.json()
   } catch {
     if (signal?.aborted) return new Promise(() => undefined)
