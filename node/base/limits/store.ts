@@ -35,7 +35,7 @@ export const storeLimits = {
   memoryMeasureMs: 500,
   /** How often a peer that is above its memory watermark collects garbage. */
   memoryCollectMs: 3 * second,
-  /** Resident memory counts up to this multiple of the heap and the buffers. A busy peer measures about 2.5. */
+  /** Resident memory counts up to this multiple of the heap and the buffers (guess). */
   memoryResidentFactorMax: 2.5,
   /** The speed of the scan for damaged data after a start. It leaves disk and CPU capacity for other work (guess). */
   scrubBytesPerSecond: 32 * MiB,
