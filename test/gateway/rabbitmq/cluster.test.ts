@@ -230,14 +230,15 @@ test(
   async ({ use }) => {
     const peers = await meshOf(use, 3, { keep: 1 })
     for (const peer of peers) await friendly(peer, 2)
-    const names = [...'abcdef']
+    // The last peer stores about half of the queues, chosen by chance, and must lack one.
+    const names = [...'abcdefghijklmnopqrstuvwxyz']
     for (const name of names) await peers[0].queue(name).send(0)
     for (const name of names) await peers[0].queue(name).stats()
     const ask = await apiOf(use, { peer: peers[2] })
     await until(async () => (await peers[2].queues()).length === names.length)
     assert.ok((await peers[2].queues()).some(({ ready }) => ready === undefined))
     const counts = async () => (await ask('GET', '/queues'))[1].map(({ messages }) => messages).join('')
-    await until(async () => (await counts()) === '111111', 20_000)
+    await until(async () => (await counts()) === '1'.repeat(names.length), 20_000)
   },
   slow,
 )
