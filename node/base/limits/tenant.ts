@@ -14,7 +14,7 @@ export const tenantLimits = {
   /**
    * A peer slows its heaviest publishers if a step of `fairStepMs` is late by `fairLateMs`, or if several namespaces
    * publish and its event loop is busy for more than `fairLoadMax` of the time. A namespace keeps at least
-   * `fairBytesPerSecondMin`, and a connection pauses for at most `fairWaitMsMax` at a time. An HTTP request may wait
+   * `fairBytesPerSecondMin`, and a connection pauses for at most `fairWaitMsMax` at a time. An SQS request may wait
    * longer, because no heartbeats or acknowledgements are behind it.
    */
   fairStepMs: 100,
