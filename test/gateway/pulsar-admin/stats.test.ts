@@ -299,7 +299,8 @@ together('through one peer', async (tools) => ({ ...(await benchOf(tools)), use:
   },
 
   async 'messages with the same delay, such as chunks, stay in order when they become due'({ client }, t) {
-    const [consumer, producer] = [await client.consumer(t, 's'), await client.producer(t)]
+    // The speed of the machine decides how many messages are sent.
+    const [consumer, producer] = [await client.consumer(t, 's', { permits: 1_000_000 }), await client.producer(t)]
     const sent = []
     for (let round = 0; round < 3; round++)
       for (const deliverAt = Date.now() + 150; Date.now() < deliverAt + 150; ) {
