@@ -4,7 +4,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
-import { passingKindOf } from '../../base/wire/topic.ts'
+import { isLogTopic, passingKindOf } from '../../base/wire/topic.ts'
 import type { StoredSettings } from '../../cluster/registry/topics.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { ReplicaPlacementOptions } from './placement.ts'
@@ -12,6 +12,7 @@ import type { ReplicaPlacementOptions } from './placement.ts'
 export interface KeepersOptions
   extends Pick<ReplicaPlacementOptions, 'me' | 'keep' | 'presence' | 'sync' | 'placedOf'> {
   settings(topic: TopicName): StoredSettings
+  isCarried(topic: TopicName): boolean
   /** The time in ms since which this peer's retention has been no stricter than its presence card states. */
   retainsSince: number
 }
@@ -33,12 +34,18 @@ export class Keepers {
     return this.top(topic, count).includes(this.#options.me)
   }
 
-  /** Returns the `count` best live peers for the topic. The peers on which a partition is placed come first. */
+  /**
+   * Returns the `count` best live peers for the topic. For a partition of a log, the peers on which it is placed come
+   * first, and then those that store it. So a new peer copies partitions only when a rebalance gives them to it.
+   */
   top(topic: TopicName, count = this.countOf(topic)): PeerId[] {
-    const { presence, placedOf, me } = this.#options
-    const [ranked, placed] = [presence.keepersOf(topic, count), placedOf(topic)]
-    if (placed === undefined) return ranked
-    const live = placed.filter((peer) => (peer === me ? presence.self() : presence.card(peer))?.role === 'peer')
+    const { presence, placedOf, isCarried, me } = this.#options
+    const ranked = presence.keepersOf(topic, count)
+    if (!isLogTopic(topic)) return ranked
+    const carriers = presence.carriersOf(topic).concat(isCarried(topic) ? me : [])
+    const order = carriers.length > count ? presence.keepersOf(topic, Number.POSITIVE_INFINITY) : carriers
+    const first = [...(placedOf(topic) ?? []), ...order.filter((peer) => carriers.includes(peer))]
+    const live = first.filter((peer) => (peer === me ? presence.self() : presence.card(peer))?.role === 'peer')
     return [...new Set([...live, ...ranked])].slice(0, count)
   }
 

@@ -102,7 +102,11 @@ export class ReplicaPlacement {
     this.#tasks = options.clock.tasks
     this.zoneCopy = options.zoneCopy
     const { clock, store, presence, registry, onLimit } = options
-    this.#keepers = new Keepers({ ...options, settings: (topic) => registry.settings(topic) })
+    this.#keepers = new Keepers({
+      ...options,
+      settings: (topic) => registry.settings(topic),
+      isCarried: (topic) => this.isCarried(topic),
+    })
     this.#retention = new Retention({
       rule: options.retention,
       settings: (topic) => registry.settings(topic),

@@ -44,6 +44,7 @@ test(
       assert.ok(peers.every(({ planned }) => planned.replicas === 6 && planned.leaders === 2))
       await world.sleep(10_000)
       assert.equal(await loadsOn(first, 'replicas'), [0, 0, 10, 10, 10])
+      assert.equal(hosts.map(storedOn), [10, 10, 10, 0, 0], 'only a rebalance copies partitions, at its rate')
 
       await appendToAll(fifth, world)
       await rebalance(fourth)
