@@ -1,4 +1,6 @@
 /** Says when the publishers of all protocols must wait, because disk or memory is short. The state is local. */
+import { waitAtMost } from '../base/async.ts'
+import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock, Ports, Timer } from '../base/ports.ts'
 import type { Members } from '../cluster/members/members.ts'
@@ -23,15 +25,14 @@ export interface PressureOptions {
 const mebibytes = (bytes: number) => `${Math.round(bytes / 2 ** 20)} MiB`
 
 export class Pressure {
-  /** When the current shortage began. */
-  since = 0
   /** Called when `shortage` has changed. */
   readonly listeners = new Set<() => void>()
   readonly #options: PressureOptions
   readonly #timer: Timer | undefined
   readonly #offPresence: () => void
   #shortage: Shortage | undefined
-  #endMemoryAlarm: (() => void) | undefined
+  #since = 0
+  #memoryAlarm: { end(): void; lifted: PromiseWithResolvers<void> } | undefined
   #blockedMeasurements = 0
 
   constructor(options: PressureOptions) {
@@ -52,7 +53,28 @@ export class Pressure {
     return memory && (memoryBytesMax ?? Math.floor(memory().memoryBytesMax * limits.memoryWatermarkShare))
   }
 
+  /** Undefined unless memory is short. */
+  get memoryLifted(): Promise<void> | undefined {
+    return this.#memoryAlarm?.lifted.promise
+  }
+
+  /** Waits for `lifted`, but rejects with `StorageFull` once the shortage has lasted `limits.clientBlockedMs`. */
+  async waitOrRefuse(lifted: Promise<void>): Promise<void> {
+    const { clock } = this.#options
+    const leftMs = this.#since + limits.clientBlockedMs - clock.now()
+    if (leftMs > 0) await waitAtMost(clock, leftMs, lifted)
+    if (this.#shortage === undefined) return
+    const sentence = `The peer is low on ${this.#shortage}. Let consumers catch up, and then send again.`
+    throw new GrapevineError('StorageFull', sentence, { path: this.#shortage })
+  }
+
+  /** Call this before an HTTP request stores messages. A shortage of disk space is left to the store. */
+  admitRequest(): Promise<void> | undefined {
+    return this.memoryLifted && this.waitOrRefuse(this.memoryLifted)
+  }
+
   close(): void {
+    this.#memoryAlarm?.lifted.resolve()
     this.#timer?.cancel()
     this.#offPresence()
   }
@@ -61,14 +83,15 @@ export class Pressure {
     const [{ memory, collectGarbage, onLimit }, max = 0] = [this.#options, this.memoryBytesMax]
     // A blocked peer allocates too little to cause a collection by itself.
     const collectEvery = Math.ceil(limits.memoryCollectMs / limits.memoryMeasureMs)
-    if (this.#endMemoryAlarm !== undefined && ++this.#blockedMeasurements % collectEvery === 0) collectGarbage?.()
+    if (this.#memoryAlarm !== undefined && ++this.#blockedMeasurements % collectEvery === 0) collectGarbage?.()
     const bytes = memory?.().memoryBytes ?? 0
     if (bytes > max) {
       const reason = `The process uses ${mebibytes(bytes)} of memory, above its watermark of ${mebibytes(max)}. Publishers are blocked until it uses less. Let consumers catch up, or raise --max-memory.`
-      this.#endMemoryAlarm ??= onLimit('memoryWatermarkShare', reason)
+      this.#memoryAlarm ??= { end: onLimit('memoryWatermarkShare', reason), lifted: Promise.withResolvers() }
     } else if (bytes < max * limits.memoryLiftShare) {
-      this.#endMemoryAlarm?.()
-      this.#endMemoryAlarm = undefined
+      this.#memoryAlarm?.end()
+      this.#memoryAlarm?.lifted.resolve()
+      this.#memoryAlarm = undefined
     }
     this.#update()
   }
@@ -76,9 +99,9 @@ export class Pressure {
   #update(): void {
     const { space, members, clock } = this.#options
     const isDiskShort = space.isLow || space.isOverQuota || members.areLowOnDisk
-    const shortage = this.#endMemoryAlarm !== undefined ? 'memory' : isDiskShort ? 'disk' : undefined
+    const shortage = this.#memoryAlarm !== undefined ? 'memory' : isDiskShort ? 'disk' : undefined
     if (shortage === this.#shortage) return
-    if (this.#shortage === undefined) this.since = clock.now()
+    if (this.#shortage === undefined) this.#since = clock.now()
     this.#shortage = shortage
     for (const act of this.listeners) act()
   }

@@ -6,6 +6,7 @@ import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import mqtt from 'mqtt'
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/base/limits.ts'
+import { connectPeer, startGateway } from '../../node/index.ts'
 import { usedMemoryBytes } from '../../node/network/host/memory.ts'
 import { serve } from '../../node/serve.ts'
 import { memoryDisk } from '../../node/storage/store/memory.ts'
@@ -111,6 +112,39 @@ test('an AMQP publisher waits while the process is above its memory watermark', 
   machine.memoryBytes = 90 * MiB
   await sending
   assert.equal([heard, (await peer.status()).troubles], [['low on memory', 'go on'], []])
+})
+
+test('above the memory watermark, HTTP requests are refused and streams wait, while consumers go on', async ({
+  use,
+}) => {
+  const { machine, peer, open } = await machineOf(use, { maxMemoryBytes: 100 * MiB })
+  const credentials = { accessKeyId: 'x', secretAccessKey: 'x' }
+  const sqs = new SQS({ endpoint: (await open('sqs')).endpoint, region: 'x', credentials, maxAttempts: 1 })
+  use(() => sqs.destroy())
+  const { QueueUrl } = await sqs.createQueue({ QueueName: 'mail' })
+  const { address, token } = use(await startGateway({ peer }))
+  const client = use(await connectPeer({ api: address, token }))
+  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
+  const body = '{"topic":"news","value":"1"}'
+  const statuses = async () => [
+    (await sqs.sendMessage({ QueueUrl, MessageBody: '1' }).catch((error) => error)).$metadata.httpStatusCode,
+    (await fetch(`http://${address}/v1/records`, { method: 'POST', headers, body })).status,
+  ]
+  await client.log('orders').create()
+  const stream = () => [client.topic('news').publish(1), client.log('orders').append(1)]
+  assert.equal(await statuses(), [200, 200])
+  machine.memoryBytes = 100 * MiB + 1
+  await until(async () => (await peer.status()).troubles.length > 0)
+  assert.equal(await statuses(), [503, 503])
+  assert.equal(await codeOf(client.subjects().publish('home', 1)), 'StorageFull')
+  await Promise.all(stream())
+  const waiting = stream()
+  assert.is(await Promise.race([...waiting, sleep(300, 'waits')]), 'waits')
+  const [{ ReceiptHandle }] = (await sqs.receiveMessage({ QueueUrl, WaitTimeSeconds: 20 })).Messages
+  await sqs.deleteMessage({ QueueUrl, ReceiptHandle })
+  machine.memoryBytes = 90 * MiB
+  await Promise.all(waiting)
+  assert.equal(await statuses(), [200, 200])
 })
 
 test('the memory watermark of a real process lifts after a purge, although the allocator keeps the memory', async ({

@@ -189,6 +189,8 @@ export interface ApiBroker {
   held(): ReadonlyMap<object, number>
   /** The consumers of queues that the inventory lists with their clients. */
   readonly consumers: LocalBroker['connections']['consumers']
+  /** Undefined unless publishers must wait for memory. */
+  memoryLifted(): Promise<void> | undefined
 }
 
 export function apiBrokerOf(peer: Peer): ApiBroker {
@@ -228,6 +230,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     },
     serving: local.broker?.serving ?? new Set(),
     consumers: local.broker?.connections.consumers ?? new Set(),
+    memoryLifted: () => local.broker?.pressure.memoryLifted,
     held: () => local.broker?.held() ?? new Map(),
   }
 }

@@ -76,6 +76,13 @@ export class Channel {
     if (wasFull && !isFull) this.#socket.resume()
   }
 
+  /** Stops reading until `lifted` resolves. */
+  async holdUntil(lifted: Promise<void>): Promise<void> {
+    this.hold(limits.apiWindowBytes + 1)
+    await lifted
+    this.hold(-limits.apiWindowBytes - 1)
+  }
+
   /** Sends the error to the other side, and closes the connection. */
   readonly fail = (error: unknown): void => {
     this.send({ type: 'error', ...failureOf(error) })

@@ -45,6 +45,8 @@ class AppendSession {
     if (name === undefined) throw badRequest('records came before the opening message')
     const each = bytes.length / count
     this.#channel.hold(bytes.length)
+    const lifted = this.#broker.memoryLifted()
+    if (lifted !== undefined) this.#channel.holdUntil(lifted).catch(this.#broker.reporting('wait for memory'))
     for (const [at, { value, ...record }] of openOutgoing(body, count).entries())
       this.#append(name, id + at, value, { ...record, ...options })
         .catch((error) => this.#answer({ id: id + at, count: 1, failure: failureOf(error) }))

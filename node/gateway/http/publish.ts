@@ -99,6 +99,8 @@ class PublishSession {
     const topic = head.topic === undefined ? this.#topic : this.#broker.topic(head.topic)
     const records = this.#broker.withRules(topic.name, openOutgoing(body, head.count))
     this.#channel.hold(bytes.length)
+    const lifted = this.#broker.memoryLifted()
+    if (lifted !== undefined) this.#channel.holdUntil(lifted).catch(this.#broker.reporting('wait for memory'))
     const each = bytes.length / records.length
     const checkRoom = this.#broker.roomCheckOf(topic.name)
     if (this.#isBulk) this.#parts.push({ records, bytes: bytes.length })

@@ -25,6 +25,7 @@ declare module 'fastify' {
     /** A route without this field needs the peer's token. */
     needs?: Need
     isRoutine?: boolean | undefined
+    publishes?: boolean | undefined
   }
   interface FastifyRequest {
     /** Set unless the route needs nothing. */
@@ -47,13 +48,13 @@ export const withoutSchemas = {
 
 export function register<D extends Definitions>(app: FastifyInstance, definitions: D, handlers: Handlers<D>): void {
   for (const [route, definition] of Object.entries<Definition>(definitions)) {
-    const { type, needs, isRoutine, shows, query, body, answers } = definition
+    const { type, needs, publishes, isRoutine = publishes, shows, query, body, answers } = definition
     const [method = '', url = ''] = route.split(' ')
     const handle = handlers[route as keyof D] as Handler<unknown, unknown, unknown>
     app.route({
       method,
       url,
-      config: { needs, isRoutine },
+      config: { needs, isRoutine, publishes },
       ...(needs === 'nothing' && { bodyLimit: limits.apiLoginBytesMax }),
       handler: async (request, reply) => {
         if (type !== undefined) reply.type(type)

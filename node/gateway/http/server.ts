@@ -105,13 +105,14 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   app.decorateRequest('apiCaller')
   app.addHook('onRequest', async (request) => {
     const { raw, headers, is404 } = request
-    const { needs = is404 ? 'login' : 'token' } = request.routeOptions.config
+    const { needs = is404 ? 'login' : 'token', publishes } = request.routeOptions.config
     const refusal = refusalOf(headers, isLoopback(where.host) && !isRemote(raw))
     if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
     if (needs !== 'nothing') {
       request.apiCaller = await logins.callerOf(raw)
       request.apiCaller.check(typeof needs === 'string' ? needs : 'login')
     }
+    if (publishes) await local?.pressure.admitRequest()
     if (headers.upgrade !== undefined && app.websocketServer.clients.size >= limits.apiSocketsMax)
       throw new GrapevineError('ApiFailed', `${limits.apiSocketsMax} connections are open`, { status: 503 })
   })
@@ -192,6 +193,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
 function statusOf(error: unknown): number {
   if (isError(error, 'ApiFailed')) return error.data.status || 500
   if (isError(error, 'RegistryFull')) return 507
+  if (isError(error, 'StorageFull')) return 503
   if (isError(error)) return 400
   // Fastify sets `statusCode` for malformed requests.
   return (error as { statusCode?: number }).statusCode ?? 500

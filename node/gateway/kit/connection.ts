@@ -3,8 +3,6 @@
  * is short, and closing. Each protocol supplies a `Conversation`, which reads and writes its frames.
  */
 
-import { waitAtMost } from '../../base/async.ts'
-import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo, Multiplexed, OpenConnection } from '../../broker/connections.ts'
 import { BrokerError } from '../../broker/errors.ts'
@@ -232,14 +230,7 @@ export class ClientConnection implements OpenConnection {
     const { pressure } = this.#parts.broker
     if (pressure.shortage === undefined || this.#isEnding) return undefined
     const lifted = this.#block().promise
-    if (!mayRefuse) return lifted
-    const refuse = () => {
-      if (pressure.shortage === undefined) return
-      const sentence = `The peer is low on ${pressure.shortage}. Let consumers catch up, and then send again.`
-      throw new GrapevineError('StorageFull', sentence, { path: pressure.shortage })
-    }
-    const leftMs = pressure.since + limits.clientBlockedMs - this.clock.now()
-    return (leftMs > 0 ? waitAtMost(this.clock, leftMs, lifted) : Promise.resolve()).then(refuse)
+    return mayRefuse ? pressure.waitOrRefuse(lifted) : lifted
   }
 
   /** Undefined unless the client is blocked. Also resolves if the connection is lost. */

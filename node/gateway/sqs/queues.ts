@@ -248,10 +248,11 @@ export class Queues {
     await queue.core.delete()
   }
 
-  /** Applies the quotas to a request that sends messages: waits for the rate, or rejects with `BrokerError`. */
+  /** Call this before a request sends messages. Waits for memory and for the rate, or rejects. */
   async admit({ name }: SqsQueue, bytes: number): Promise<void> {
-    const { usage } = this.#broker
+    const { usage, pressure } = this.#broker
     usage.requireStorage(namespaceOf(name))
+    await pressure.admitRequest()
     const waitMs = usage.charge(namespaceOf(name), bytes, { id: name, waitMsMax: limits.fairRequestWaitMsMax })
     if (waitMs >= 1) await new Promise<void>((resolve) => usage.wait(namespaceOf(name), waitMs, resolve))
   }

@@ -5,8 +5,10 @@ import type { Need, Permit, Rule } from './need.ts'
 export interface Definition {
   summary: string
   needs: Need
-  /** Set for a POST request that only reads, or that carries messages. Every other POST is logged as a change. */
+  /** Set for a POST request that only reads or settles. A POST without this or `publishes` is logged as a change. */
   isRoutine?: boolean
+  /** Set for a request that must wait while the peer is short of memory. */
+  publishes?: boolean
   /** Reduces the answer for a user who sees only some namespaces. */
   shows?(answer: never, permit: Permit): unknown
   query?: z.ZodType

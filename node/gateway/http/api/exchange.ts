@@ -59,7 +59,7 @@ export const exchangeApi = {
   'POST /v1/exchange/publish': {
     summary: 'Publishes a message to all queues whose bindings match. The value is text or base64.',
     needs: ({ exchange, options }, permit) => sendsMessage({ exchange, route: fieldsOf(options).route }, permit),
-    isRoutine: true,
+    publishes: true,
     body: publishBody,
     answers: answer<Routed>('Routed'),
   },

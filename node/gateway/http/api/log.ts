@@ -92,7 +92,7 @@ export const logApi = {
     summary:
       'Appends one record, and responds when a quorum has it on disk. With `expect`, the append succeeds only if that is the last offset of the key, or of the partition if there is no key. `null` expects no earlier record.',
     needs: sendsTo('log'),
-    isRoutine: true,
+    publishes: true,
     body: appendBody,
     answers: answer<LogPlace>('LogPlace'),
   },
@@ -100,7 +100,7 @@ export const logApi = {
     summary:
       'Appends records with base64 values. The append is atomic within each partition. With `atomic`, it fails unless all records fit into one batch of one partition.',
     needs: sendsTo('log'),
-    isRoutine: true,
+    publishes: true,
     body: appendManyBody,
     answers: answer<{ appended: number }>('{ appended }'),
   },

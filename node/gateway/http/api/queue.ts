@@ -163,7 +163,7 @@ export const queueApi = {
   'POST /v1/queue/send': {
     summary: 'Sends one message to a queue.',
     needs: all(onQueue('write'), sendsTo('queue')),
-    isRoutine: true,
+    publishes: true,
     body: sendBody,
     answers: answer<Receipt>('Receipt'),
   },

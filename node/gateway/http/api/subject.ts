@@ -23,7 +23,7 @@ export const subjectApi = {
   'POST /v1/subject/publish': {
     summary: 'Publishes a message to a subject. The value is text or base64.',
     needs: all(onNamed('write', 'subject'), ({ namespace }, permit) => permit.spend(namespace ?? defaultNamespace)),
-    isRoutine: true,
+    publishes: true,
     body: publishBody,
   },
   'POST /v1/subject/retained': {

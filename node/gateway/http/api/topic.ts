@@ -106,7 +106,7 @@ export const topicApi = {
   'POST /v1/records': {
     summary: 'Publishes one record.',
     needs: sendsTo('topic'),
-    isRoutine: true,
+    publishes: true,
     body: publishBody,
     answers: answer<Receipt>('Receipt'),
   },
@@ -156,7 +156,7 @@ export const topicApi = {
   'POST /v1/request': {
     summary: 'Sends a request to one responder of a topic, and returns the reply. Values are base64.',
     needs: sendsTo('topic'),
-    isRoutine: true,
+    publishes: true,
     body: requestBody,
     answers: answer<{ value: string }>('{ value }'),
   },

@@ -72,7 +72,7 @@ export const transactionApi = {
     needs: all(ownsTransaction, ({ partition }, permit) =>
       sendsTo('log')({ log: permit.logNameOf(partition) }, permit),
     ),
-    isRoutine: true,
+    publishes: true,
     body: producerRef.extend({ partition, block: z.base64() }),
     answers: answer<StepResult<'append'>>('{ offset }'),
   },
