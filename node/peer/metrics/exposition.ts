@@ -20,10 +20,13 @@ export class Exposition {
   #describe(): (snapshot: Snapshot, events: Events) => void {
     const register = this.#registry
     collectDefaultMetrics({ register })
-    // Some of these default metrics are gauges with the name of a counter (`_total`), so they are removed.
-    for (const { name } of register.getMetricsAsArray())
-      if (name.startsWith('nodejs_active_')) register.removeSingleMetric(name)
     const registers = [register]
+    // Some default metrics are gauges with the name of a counter (`_total`), and some count only from the first scrape.
+    for (const { name } of register.getMetricsAsArray())
+      if (/^(nodejs_active|process_cpu)_/.test(name)) register.removeSingleMetric(name)
+    const cpuSeconds = (kind: string, help: string) =>
+      new Counter({ name: `process_cpu_${kind}seconds_total`, help: `${help} time since the start`, registers })
+    const cpu = [cpuSeconds('user_', 'User CPU'), cpuSeconds('system_', 'System CPU'), cpuSeconds('', 'Total CPU')]
     const gauge = <L extends string>(name: string, help: string, ...labelNames: L[]) =>
       new Gauge({ name: `grapevine_${name}`, help, labelNames, registers })
     const counter = <L extends string>(name: string, help: string, ...labelNames: L[]) =>
@@ -65,6 +68,8 @@ export class Exposition {
 
     return (snapshot, events) => {
       const { status } = snapshot
+      const { user, system } = process.cpuUsage()
+      for (const [at, micros] of [user, system, user + system].entries()) setTotal(cpu[at] as Counter, {}, micros / 1e6)
       for (const [type, count] of events) setTotal(happened, { type }, count)
       info.set({ id: status.id, version: status.version, mesh: status.mesh }, 1)
       peersKnown.set(status.peersKnown)

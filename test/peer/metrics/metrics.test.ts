@@ -27,6 +27,7 @@ test('a peer tells Prometheus what it does, as that likes to be told', async ({ 
 
   const gateway = use(await startGateway({ peer: ann }))
   const remote = use(await connectPeer({ api: gateway.address, token: gateway.token }))
+  const cpuBefore = process.cpuUsage()
   const text = await remote.metrics()
   const told = valuesOf(text)
   const about = (name: string) => told.get(`grapevine_${name}`)
@@ -46,7 +47,7 @@ test('a peer tells Prometheus what it does, as that likes to be told', async ({ 
       [...told].some(([key, value]) => key.startsWith(`grapevine_${name}`) && value > 0),
       name,
     )
-  assert.ok((told.get('process_cpu_seconds_total') ?? 0) > 0)
+  assert.ok((told.get('process_cpu_seconds_total') ?? 0) >= cpuBefore.user / 1e6, 'CPU time counts from the start')
   await job?.ack()
 
   await orders.publish(3, { confirm: 1 })
