@@ -10,6 +10,7 @@ type Cell = string | number | undefined
 type Table = [heads: string[], rows: Cell[][]]
 
 const ageText = (ms: number | undefined) => (ms === undefined ? undefined : durationText(ms))
+const countText = ({ isEstimate }: InventoryItem, count: Cell) => (isEstimate ? `~${count}` : count)
 const nameOf = ({ namespace, name }: Pick<InventoryItem, 'namespace' | 'name'>) => [namespace, name]
 
 function tablesOf(all: ClusterInventory) {
@@ -31,7 +32,7 @@ function tablesOf(all: ClusterInventory) {
     queues: [
       ['NAMESPACE', 'QUEUE', 'READY', 'IN FLIGHT', 'DELAYED', 'OLDEST', 'IN/S', 'DONE/S', 'CONSUMERS', 'COPIES'],
       all.queues.map((each) => [
-        ...[...nameOf(each), each.ready, each.inFlight, each.delayed, ageText(each.oldestAgeMs)],
+        ...[...nameOf(each), countText(each, each.ready), each.inFlight, each.delayed, ageText(each.oldestAgeMs)],
         ...[each.rates.stored, each.rates.acknowledged, each.consumers.length, each.copies],
       ]),
     ],
@@ -45,7 +46,7 @@ function tablesOf(all: ClusterInventory) {
     subscriptions: [
       ['NAMESPACE', 'SUBSCRIPTION', 'KIND', 'ON', 'BACKLOG', 'OLDEST', 'DONE/S', 'CONSUMERS', 'COPIES'],
       all.subscriptions.map((each) => [
-        ...[...nameOf(each), each.kind, each.source, each.backlog, ageText(each.oldestAgeMs)],
+        ...[...nameOf(each), each.kind, each.source, countText(each, each.backlog), ageText(each.oldestAgeMs)],
         ...[each.acknowledgedPerSecond, each.consumers.length, each.copies],
       ]),
     ],

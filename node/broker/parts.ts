@@ -102,7 +102,7 @@ export class Guard {
  */
 export function requireQueueQuota(parts: BrokerParts, guard: Guard, name: string, making: Iterable<string> = []): void {
   for (const allowance of parts.tenancy.allowances(guard.namespace, 'maxQueues')) {
-    const names = new Set([...parts.queues.rules.catalog.declared(), ...parts.temporary.names(), ...making])
+    const names = new Set([...parts.queues.rules.catalog.counted(), ...parts.temporary.names(), ...making])
     const count = [...names].filter((stored) => includes(allowance, namespaceOf(stored))).length
     if (count >= allowance.max) throw guard.refusal('quota', 'queue', name)
   }

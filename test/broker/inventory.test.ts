@@ -6,9 +6,11 @@ import { CreateQueueCommand, ReceiveMessageCommand, SQSClient } from '@aws-sdk/c
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
 import { Lag } from '../../node/messaging/group/delivery/lag.ts'
 import { serve } from '../../node/serve.ts'
+import { SegmentLog } from '../../node/storage/store/log.ts'
 import { simulate } from '../../sim/index.ts'
 import { channelTo, endpointOf } from '../gateway/amqp091/endpoint.ts'
 import { addressesOf, codeOf, friendly, peerOf } from '../helper/mesh.ts'
@@ -201,6 +203,73 @@ test('a count follows delays, acknowledgements and purges, and an unchanged queu
 
   await queue.purge()
   await eventually(counts, [0, 0, 0, false])
+})
+
+/** Calls `onRead` before each batch of the queue `jobs` is read. */
+function watchReads(use, onRead) {
+  const { at } = SegmentLog.prototype
+  use(() => Object.assign(SegmentLog.prototype, { at }))
+  SegmentLog.prototype.at = async function (offset) {
+    if (this.topic === 'jobs') await onRead(offset, this)
+    return at.call(this, offset)
+  }
+}
+
+test('a backlog that takes long to count has an estimate meanwhile', async ({ use }) => {
+  const peer = await peerOf(use)
+  for (const options of [{}, { delayMs: 600_000 }, {}, { delayMs: 600_000 }]) await peer.queue('jobs').send(1, options)
+  const slow = Promise.withResolvers()
+  use(() => slow.resolve())
+  watchReads(use, (offset) => offset >= 2 && slow.promise)
+  const counts = async () => {
+    const [{ ready, delayed, oldestAgeMs, isEstimate }] = (await peer.inventory()).queues
+    return [ready, delayed, oldestAgeMs !== undefined, isEstimate]
+  }
+  await eventually(counts, [3, 1, true, true])
+  await peer.queue('jobs').send(1)
+  assert.equal(await counts(), [4, 1, true, true])
+  slow.resolve()
+  await eventually(counts, [3, 2, true, undefined])
+})
+
+test('a long queue is not read again when its oldest segment is removed', async ({ use }) => {
+  const { segmentBytesMax } = limits
+  limits.segmentBytesMax = 100_000
+  use(() => Object.assign(limits, { segmentBytesMax }))
+  const peer = await peerOf(use)
+  for (const _ of values(60)) await Promise.all(values(1_000).map(() => peer.queue('jobs').send(crypto.randomUUID())))
+  const backlog = async () => (await peer.inventory()).queues.map(({ backlog, isEstimate }) => isEstimate ?? backlog)
+  const logs = new Set()
+  let middleReads = 0
+  watchReads(use, (offset, log) => {
+    logs.add(log)
+    if (offset > 20_000 && offset < 40_000) middleReads++
+  })
+  await eventually(backlog, [60_000])
+  assert.ok(middleReads > 0)
+  const [log] = logs
+  await log.retain({ beforeOffset: 10_000 }, Date.now())
+  assert.ok(log.startOffset > 0)
+  middleReads = 0
+  await eventually(backlog, [60_000 - log.startOffset])
+  assert.is(middleReads, 0)
+})
+
+test('the quota of queues also counts those that an application has made', async ({ use }) => {
+  const peer = await peerOf(use)
+  await peer.namespaces.create('shop', { maxQueues: 2 })
+  const mail = peer.namespace('shop').queue('mail')
+  await mail.send(1)
+  await (await mail.receive({ waitMs: 10_000 }))[0].reject()
+  await eventually(async () => (await mail.stats()).dead, 1)
+  const channel = await channelTo(use, await endpointOf(use, peer), '/shop')
+  await channel.assertQueue('first')
+  assert.equal(
+    (await peer.inventory()).quotas.map(({ used }) => used),
+    [2],
+  )
+  channel.on('error', () => undefined)
+  assert.is(await channel.assertQueue('second').catch(({ code }) => code), 406)
 })
 
 test('the consumers of other protocols are listed with what they hold', async ({ use }) => {

@@ -26,6 +26,8 @@ export interface InventoryItem {
   name: string
   /** The age of the oldest unacknowledged message that is due. For a log, the age of its oldest record. */
   oldestAgeMs: number | undefined
+  /** Set while a long backlog is still being counted. The messages that were not read yet count as ready. */
+  isEstimate?: true
   /** The number of running replicas that accept new messages. For a log, that of the partition with the fewest. */
   copies: number
 }

@@ -37,6 +37,11 @@ function best<T>(rows: readonly T[] = [], scoreOf: (row: T) => [number, number])
   return rows.toSorted((a, b) => scoreOf(b)[0] - scoreOf(a)[0] || scoreOf(b)[1] - scoreOf(a)[1])[0]
 }
 
+/** An estimate loses only to an exact count of the same rank. */
+function rankOf({ rank, isEstimate }: { rank: number; isEstimate?: true | undefined }): number {
+  return isEstimate ? rank - 0.5 : rank
+}
+
 function oldestOf(rows: readonly { oldestAgeMs?: number | undefined }[]): number | undefined {
   return best(rows, ({ oldestAgeMs = -1 }) => [oldestAgeMs, 0])?.oldestAgeMs
 }
@@ -112,7 +117,8 @@ export class Merger {
     ])
     const [byName, consumersOf] = [Map.groupBy(rows, ({ name }) => name), Map.groupBy(consumers, ({ queue }) => queue)]
     const flowsOf = Map.groupBy(flows, ({ kind, name }) => kind === 'queue' && name)
-    const rowOf = (name: string) => best(byName.get(name), (row) => [row.rank, row.ready + row.inFlight + row.delayed])
+    const rowOf = (name: string) =>
+      best(byName.get(name), (row) => [rankOf(row), row.ready + row.inFlight + row.delayed])
     const usageOf = (storedName: string, inFlight = 0) => ({
       storedName,
       rates: ratesOf(flowsOf.get(storedName)?.map(({ counts }) => counts) ?? []),
@@ -138,6 +144,7 @@ export class Merger {
           engine: log === undefined ? 'classic' : 'log',
           backlog: ready === undefined ? undefined : ready + (inFlight ?? 0) + (delayed ?? 0),
           ...{ ready, inFlight, delayed, bytes, oldestAgeMs: row?.oldestAgeMs },
+          ...(row?.isEstimate && { isEstimate: true }),
           deadLetterQueue,
           shouldMigrate: queues.engines.shouldMigrate(name),
           deadLetters: dead === undefined ? 0 : dead.ready + dead.inFlight + dead.delayed,
@@ -203,7 +210,7 @@ export class Merger {
       Map.groupBy(rows, (row) => `${row.kind} ${sourceOf(row)} ${row.name}`),
       ([key, replicas]) => {
         const bySource = [...Map.groupBy(replicas, ({ source }) => source).values()]
-        const parts = bySource.flatMap((each) => best(each, ({ rank, backlog }) => [rank, backlog]) ?? [])
+        const parts = bySource.flatMap((each) => best(each, (row) => [rankOf(row), row.backlog]) ?? [])
         const first = parts[0] as Listed<'subscriptions'>
         const [done, before, storedSource] = [sum(parts, (part) => part.done), earlier.get(key), sourceOf(first)]
         const perSecond = before && Math.max(0, Math.round((10_000 * (done - before.done)) / (now - before.at)) / 10)
@@ -216,6 +223,7 @@ export class Merger {
           source: nameOf(storedSource),
           storedSource,
           backlog: sum(parts, ({ backlog }) => backlog),
+          ...(first.isEstimate && { isEstimate: first.isEstimate }),
           oldestAgeMs: oldestOf(parts),
           acknowledgedPerSecond: sample.perSecond,
           consumers: consumersIn(parts),

@@ -36,7 +36,7 @@ export function* quotaRows(parts: InventoryParts): Generator<Row<'quotas'>> {
     ...Array.from(tenancy.records, ([name, { quota }]) => ({ kind: 'tenant' as const, name, quota })),
   ]
   if (holders.length === 0) return
-  const names = new Set([...queues.rules.catalog.declared(), ...temporary.names()])
+  const names = new Set([...queues.rules.catalog.counted(), ...temporary.names()])
   const [queued, stored] = [Map.groupBy(names, namespaceOf), Map.groupBy(storedSizes(parts), (each) => each.namespace)]
   const within = <T>(holder: Holder, all: Map<string, T[]>) =>
     [...all].flatMap(([namespace, items]) => (includes(holder, namespace) ? items : []))

@@ -42,7 +42,7 @@ async function classic(parts: InventoryParts, log: TopicLog, isOpened: boolean):
   const { backlog = 0, inFlight = 0, delayed = 0, settings = member?.options.settings } = count ?? {}
   const shares = member?.queue.counts() ?? { out: inFlight, delayed }
   // Such a queue keeps messages in flight after their consumer has left, and only a member knows which.
-  const isLingering = backlog > 0 && settings?.keepInFlight && member?.queue.hasDelivered
+  const isLingering = backlog > 0 && !count?.isEstimate && settings?.keepInFlight && member?.queue.hasDelivered
   const counts = isLingering
     ? await countsOf(name, member)
     : sharesOf(backlog, shares.out, Math.max(delayed, shares.delayed))
@@ -55,6 +55,7 @@ async function classic(parts: InventoryParts, log: TopicLog, isOpened: boolean):
     delayed: counts.delayed,
     bytes,
     oldestAgeMs: ageOf(count?.oldestAt, clock.now()),
+    ...(count?.isEstimate && { isEstimate: true }),
     deadLetter: settings?.deadLetter,
     maxLength: settings?.maxLength || undefined,
   }

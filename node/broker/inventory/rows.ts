@@ -7,6 +7,7 @@ import { channelInfo, consumerInfo } from '../connections.ts'
 
 const [count, text] = [z.number(), z.string()]
 const oldestAgeMs = count.optional()
+const isEstimate = z.literal(true).optional()
 
 const consumer = z.object({
   peer: text.transform((id) => id as PeerId),
@@ -39,6 +40,7 @@ export const shapes = {
     delayed: count,
     bytes: count,
     oldestAgeMs,
+    isEstimate,
     deadLetter: text.optional(),
     maxLength: count.optional(),
   }),
@@ -53,6 +55,7 @@ export const shapes = {
     backlog: count,
     done: count,
     oldestAgeMs,
+    isEstimate,
     consumers: z.array(consumer.extend({ id: text })),
     /** Marks a row that stands for no group, and says that all groups of the partition were counted. */
     isEnd: z.boolean().optional(),

@@ -31,7 +31,7 @@ export function topicGroupRows(parts: InventoryParts): Promise<Row<'subscription
 }
 
 async function groupRows({ groups, clock, me }: InventoryParts, place: GroupPlace, log: TopicLog) {
-  const { backlog, oldestAt, members, settings } = await groups.backlogs.of(place, log, true)
+  const { backlog, oldestAt, members, settings, isEstimate } = await groups.backlogs.of(place, log, true)
   if (settings === undefined) return []
   const consumers = members.map(({ peer, inFlight }) => ({
     id: peer,
@@ -41,7 +41,8 @@ async function groupRows({ groups, clock, me }: InventoryParts, place: GroupPlac
   }))
   const rank = Number(members.some(({ peer }) => peer === me))
   const counts = { backlog, done: log.endOffset - backlog, oldestAgeMs: ageOf(oldestAt, clock.now()) }
-  return [{ kind: 'group' as const, source: place.topic, name: place.group, rank, consumers, ...counts }]
+  const about = { kind: 'group' as const, source: place.topic, name: place.group, rank, consumers }
+  return [{ ...about, ...counts, ...(isEstimate && { isEstimate }) }]
 }
 
 async function namedRows({ topics, clock }: InventoryParts, log: TopicLog): Promise<Row<'subscriptions'>[]> {

@@ -106,9 +106,8 @@ export class Caller implements Permit {
   requireQueueQuota(given: unknown): void {
     const [broker, stored] = [this.#user?.broker, this.#text(given) as TopicName]
     if (broker === undefined || broker.catalog.has(stored)) return
-    const isCounted = (name: TopicName) => !broker.catalog.kindsOf(name).includes('dead-letters')
     for (const allowance of broker.tenancy.allowances(namespaceOf(stored), 'maxQueues')) {
-      const names = broker.catalog.names().filter((name) => includes(allowance, namespaceOf(name)) && isCounted(name))
+      const names = broker.catalog.counted().filter((name) => includes(allowance, namespaceOf(name)))
       const sentence = `the ${allowance.kind} ${quoted(allowance.name)} has reached its quota of ${allowance.max} queues`
       if (names.length >= allowance.max) throw new GrapevineError('ApiFailed', sentence, { status: 507 })
     }

@@ -2,6 +2,9 @@
  * Counts the backlog of a group or a classic queue without joining it. A count is kept until the topic or the group
  * changes, and the next count then reads only the spans that have changed. See `delivery/lag.ts`.
  */
+import { waitAtMost } from '../../base/async.ts'
+import { limits } from '../../base/limits.ts'
+import { operatingErrors } from '../../base/tasks.ts'
 import type { GroupSettings, GroupSummary } from '../../base/types.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { Lag } from './delivery/lag.ts'
@@ -13,6 +16,8 @@ import { membersOf, type OverviewPlace, type Overviews, openRecordsOf } from './
 
 export interface BacklogCount extends Pick<GroupSummary, 'members' | 'inFlight' | 'delayed'> {
   backlog: number
+  /** Whether `backlog` includes records that a long count has yet to read. */
+  isEstimate: boolean
   /** When the oldest message that is due was sent, or became due. */
   oldestAt: number | undefined
   /** Undefined if no peer has opened the group. */
@@ -27,6 +32,7 @@ interface Counter {
   readonly lag: Lag
   revision?: string
   counting?: Promise<number[]> | undefined
+  beganAt?: number
   backlog: number
 }
 
@@ -54,30 +60,54 @@ export class BacklogCounts {
 
   /** `log` is this peer's replica of the topic. `isOpened` says whether the group has a control topic. */
   async of(place: OverviewPlace, log: TopicLog, isOpened: boolean): Promise<BacklogCount> {
-    const { clock, placement } = this.#parts
     // Taken first, so that a message that arrives during the next line causes another count.
-    const controlEnd = placement.endOffset(place.control)
+    const controlEnd = this.#parts.placement.endOffset(place.control)
     const observed = isOpened ? await this.#overviews.observe(place.control) : undefined
     const { state = this.#unopened, duplicates } = observed ?? {}
     const counter = this.#counterOf(place, log, state, duplicates)
-    const { lag } = counter
-    while (counter.counting !== undefined) await counter.counting
-    const revision = `${log.endOffset} ${log.records} ${controlEnd} ${place.attributesOf?.revision?.()}`
-    if (revision !== counter.revision || clock.now() >= lag.changesAt) {
-      counter.counting = lag.bySlot(log.startOffset).finally(() => {
-        counter.counting = undefined
-      })
-      counter.backlog = (await counter.counting).reduce((sum, each) => sum + each, 0)
-      counter.revision = revision
-    }
+    const revisionOf = () => `${log.endOffset} ${log.records} ${controlEnd} ${place.attributesOf?.revision?.()}`
+    const estimate = await this.#estimateIfLate(counter, () => this.#update(counter, log, revisionOf))
     const { settings } = state
-    const {
-      members = [],
-      inFlight = 0,
-      delayed = 0,
-    } = settings && observed ? membersOf(observed.beats, settings, this.#parts) : {}
-    const oldestAt = Number.isFinite(lag.oldestAt) ? lag.oldestAt : undefined
-    return { backlog: counter.backlog, oldestAt, settings, members, inFlight, delayed: Math.max(delayed, lag.delayed) }
+    const heard = settings && observed && membersOf(observed.beats, settings, this.#parts)
+    const { members = [], inFlight = 0, delayed = 0 } = heard ?? {}
+    const counted = estimate ?? counter.lag
+    return {
+      backlog: estimate?.lag ?? counter.backlog,
+      isEstimate: estimate !== undefined,
+      oldestAt: Number.isFinite(counted.oldestAt) ? counted.oldestAt : undefined,
+      delayed: Math.max(delayed, counted.delayed),
+      settings,
+      members,
+      inFlight,
+    }
+  }
+
+  /** Resolves with undefined when the counter is up to date, or with an estimate if the reader cannot wait for that. */
+  async #estimateIfLate(
+    { lag, counting, beganAt = 0 }: Counter,
+    update: () => Promise<true>,
+  ): Promise<ReturnType<Lag['estimate']>> {
+    const [{ clock }, waitMs] = [this.#parts, limits.inventoryCountMs / 2]
+    const running = counting !== undefined && clock.now() - beganAt >= waitMs ? lag.estimate() : undefined
+    if (running !== undefined) return running
+    const updating = update()
+    const estimate = (await waitAtMost(clock, waitMs, updating)) ? undefined : lag.estimate()
+    if (estimate === undefined) await updating
+    else clock.tasks.run('count a backlog', updating, operatingErrors)
+    return estimate
+  }
+
+  async #update(counter: Counter, log: TopicLog, revisionOf: () => string): Promise<true> {
+    while (counter.counting !== undefined) await counter.counting
+    const [revision, now] = [revisionOf(), this.#parts.clock.now()]
+    if (revision === counter.revision && now < counter.lag.changesAt) return true
+    counter.beganAt = now
+    counter.counting = counter.lag.bySlot(log.startOffset).finally(() => {
+      counter.counting = undefined
+    })
+    counter.backlog = (await counter.counting).reduce((sum, each) => sum + each, 0)
+    counter.revision = revision
+    return true
   }
 
   #counterOf(

@@ -8,6 +8,7 @@ import type { Clock } from '../../base/ports.ts'
 import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { forwardingQueue, nameOf } from '../../base/wire/namespace.ts'
+import { isOwn } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { QueueRegistry, TopicKind } from '../../cluster/registry/queues.ts'
@@ -142,6 +143,12 @@ export class Catalog {
       if (place?.group === queueGroup) names.add(place.topic)
     }
     return [...names].filter((name) => name !== forwardingQueue && !registry.isDeleted(name)).sort()
+  }
+
+  /** Returns the queues that count towards a quota. A dead-letter queue counts only if a client has declared it. */
+  counted(): TopicName[] {
+    const isCounted = (name: TopicName) => !isOwn(name) && !this.kindsOf(name).includes('dead-letters')
+    return [...new Set([...this.declared(), ...this.names().filter(isCounted)])]
   }
 
   declared(): TopicName[] {

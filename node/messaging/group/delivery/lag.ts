@@ -60,6 +60,8 @@ export class Lag {
   #tally = emptyTally
   /** The complete spans of the last count, by their first offsets. They hold while the log has the same `shape`. */
   #known: { shape: string; spans: Map<number, Span>; filter: DuplicateFilter } | undefined
+  /** Returns the spans that the running count has read. */
+  #counted: (() => Span[]) | undefined
 
   constructor(options: LagOptions, open: OpenRecords) {
     this.#options = options
@@ -78,15 +80,29 @@ export class Lag {
     return this.#tally
   }
 
+  /** While a count runs, returns the open records that it has found, if any, plus all that it has yet to read. */
+  estimate(): { lag: number; delayed: number; oldestAt: number } | undefined {
+    const [spans, sum] = [this.#counted?.() ?? [], this.#spanAt(0)]
+    for (const each of spans) addCounts(sum, each)
+    const found = sum.lags.reduce((total, each) => total + each, 0)
+    if (found === 0) return undefined
+    const unread = this.#options.log.endOffset - (spans.at(-1) as Span).to
+    return { lag: found + unread, delayed: sum.tally.delayed, oldestAt: sum.oldestAt }
+  }
+
   async bySlot(low: number): Promise<number[]> {
     const { log, clock, attributesOf } = this.#options
     const { rewinds } = this.#open
     const revision = attributesOf?.revision?.()
-    const shape = attributesOf && `${rewinds} ${log.endOffset - log.records} ${log.holes().length} ${revision}`
+    // Removing the oldest segment keeps the shape, or a long queue would be read again and again while it is consumed.
+    const { startOffset } = log
+    const missing = log.endOffset - startOffset - log.records
+    const shape = attributesOf && `${rewinds} ${missing} ${log.holes().length} ${revision}`
     const { spans: known, filter = this.#open.newFilter() } = (shape === this.#known?.shape && this.#known) || {}
     const spans: Span[] = []
     filter.restart()
-    let span = this.#spanAt(Math.max(low, this.#countedTo, known ? 0 : await this.#open.firstOffset()))
+    let span = this.#spanAt(Math.max(low, this.#countedTo, known ? startOffset : await this.#open.firstOffset()))
+    this.#counted = () => [...spans, span]
     for (const sum of known?.values() ?? [])
       if (sum.parts && (sum.from < span.from || !this.#holds(sum)))
         for (const part of sum.parts) known?.set(part.from, part)
@@ -110,6 +126,7 @@ export class Lag {
       spans.push(span)
       span = this.#spanAt(span.to)
     }
+    this.#counted = undefined
     this.#known = shape !== undefined && spans.length > 0 ? { shape, spans: this.#summed(spans), filter } : undefined
     for (const each of spans) addCounts(span, each)
     this.#tally = span.tally
