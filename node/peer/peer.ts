@@ -326,11 +326,16 @@ class RunningPeer implements Peer {
    * Lists only the groups and queues that this peer can describe without fetching data from other peers. Used by
    * `gateway/http/broker.ts`.
    */
-  async kept(): Promise<{ groups: GroupSummary[]; queues: QueueSummary[] }> {
-    const { groups, queues, placement } = this.#running
+  async kept(): Promise<{ groups: GroupSummary[]; queues: QueueSummary[]; queueEnds: Map<string, number> }> {
+    const { groups, queues, placement, logs } = this.#running
     const isElsewhere = (topic: TopicName) => passingKindOf(topic) === '$groups.' && !groups.isKept(topic)
     const known = new Set([...placement.known()].filter((topic) => !isElsewhere(topic)))
-    return { groups: await groups.list(known), queues: await queues.list(known) }
+    const queueEnds = new Map<string, number>()
+    for (const [topic, { name }] of logs.queues.catalog.byTopic) {
+      const end = logs.partition(topic)?.stored.chain.committedEnd
+      if (end !== undefined) queueEnds.set(name, end)
+    }
+    return { groups: await groups.list(known), queues: await queues.list(known), queueEnds }
   }
 
   /** Lists the named subscriptions of a topic. Used by `gateway/http/broker.ts`. */

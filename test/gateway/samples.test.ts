@@ -1,7 +1,11 @@
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/base/limits.ts'
+import { apiBrokerOf } from '../../node/gateway/http/broker.ts'
+import { History } from '../../node/gateway/http/history.ts'
 import { Samples } from '../../node/gateway/http/samples.ts'
+import { peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
 
 const test = suite('gateway/samples')
 
@@ -36,6 +40,20 @@ test('there is room for a number of values, which those of an hour ago make', ()
   samples.add('topic/late', 'published', 1, limits.historyMs)
   assert.is(samples.of('topic/late', limits.historyMs).published?.at(-1), 1)
   assert.equal(samples.of('topic/0', limits.historyMs), {})
+})
+
+test('the charts of incoming messages cover queues on logs', async ({ use }) => {
+  const { historyEveryMs } = limits
+  limits.historyEveryMs = 100
+  use(() => Object.assign(limits, { historyEveryMs }))
+  const peer = await peerOf(use)
+  const history = use(new History(apiBrokerOf(peer)))
+  const hasRate = (subject, name) => history.of(subject).values[name]?.some((rate) => rate > 0)
+  await until(async () => {
+    await peer.queue('jobs', { engine: 'log' }).send(1)
+    return hasRate('total', 'sent') && hasRate('topic/jobs', 'published')
+  }, 30_000)
+  assert.not(hasRate('total', 'published'))
 })
 
 test.run()

@@ -136,6 +136,8 @@ interface LocalPeer extends Peer {
 export interface Kept {
   groups: GroupSummary[]
   queues: QueueSummary[]
+  /** The end offset of each queue on a log of which this peer has a replica. */
+  queueEnds?: ReadonlyMap<string, number>
 }
 
 /**

@@ -90,7 +90,7 @@ export class History {
 
   async #sample(): Promise<void> {
     const { peer } = this.#broker
-    const [{ bytes }, topics, { groups, queues }] = await Promise.all([
+    const [{ bytes }, topics, { groups, queues, queueEnds }] = await Promise.all([
       peer.status(),
       peer.topics(),
       this.#broker.kept(),
@@ -104,13 +104,15 @@ export class History {
     add('peer', 'received', rateOf('received', bytes.received))
     const queueNames = new Set<string>(queues.map(({ name }) => name))
     for (const { name, held, endOffset } of topics) {
-      if (held !== 'carry') continue
+      if (held !== 'carry' || queueEnds?.has(name)) continue
       totals[queueNames.has(name) ? 'sent' : 'published'] += add(
         `topic/${name}`,
         'published',
         rateOf(`topic/${name}`, endOffset),
       )
     }
+    for (const [name, end] of queueEnds ?? [])
+      totals.sent += add(`topic/${name}`, 'published', rateOf(`queue/${name}`, end))
     for (const { topic, name, lag, inFlight } of groups) {
       totals.lag += add(`group/${topic}/${name}`, 'lag', lag)
       add(`group/${topic}/${name}`, 'inFlight', inFlight)
