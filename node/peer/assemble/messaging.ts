@@ -1,6 +1,6 @@
 import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
-import { commitsTopic, hasWildcard, isOwn, schedulesTopic } from '../../base/wire/topic.ts'
+import { commitsTopic, hasWildcard, isLogTopic, isOwn, schedulesTopic } from '../../base/wire/topic.ts'
 import { MeshSchemas } from '../../broker/schemas.ts'
 import { UnmetOptions } from '../../broker/unmet-options.ts'
 import { SecondDisk } from '../../cluster/members/second-disk.ts'
@@ -67,6 +67,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     onFull: (topic) => assembly.rooms?.queues.rules.onFull(topic),
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
+      else if (isLogTopic(topic)) logs.beginTicking()
       else if (topic === commitsTopic) commits.onStored()
       else if (topic === schedulesTopic) assembly.rooms?.scheduler.onStored()
       else subjects.onHeld(topic)

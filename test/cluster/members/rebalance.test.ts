@@ -108,4 +108,22 @@ test(
   slow,
 )
 
+test(
+  'retention and compaction also apply to the copies of peers that do not vote',
+  () =>
+    withMesh(3, async ({ world, hosts, until }) => {
+      const keeping = Object.entries({ orders: { retention: { maxBytes: 3_000_000 } }, stock: { compact: true } })
+      const onBoth = (act) =>
+        on(hosts[0], (peer) =>
+          Promise.all(keeping.map(([name, its]) => act(peer.log(name, { replicas: 1, codec: 'bytes', ...its })))),
+        )
+      await onBoth((log) => log.create())
+      for (let count = 0; count < 24; count++, await world.sleep(2_000))
+        await onBoth((log) => log.append(world.random.bytes(500_000), { key: 'one' }))
+      const isSmall = async (host) => (await on(host, (peer) => peer.status())).bytes.stored < 8_000_000
+      await until(async () => (await Promise.all(hosts.map(isSmall))).every(Boolean))
+    }),
+  slow,
+)
+
 test.run()

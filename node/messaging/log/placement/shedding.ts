@@ -1,10 +1,13 @@
 /**
  * Deletes this peer's copies of partitions that are placed on other peers. A copy stays while it is being read, and
  * until the leader has reported twice that the placed peers are the voters, and that all of them keep up.
+ *
+ * A copy that must stay gets a replica, even without a vote, because only a replica applies retention and compaction.
  */
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
+import { isLogTopic } from '../../../base/wire/topic.ts'
 import { peerOf } from '../consensus/replica-id.ts'
 import type { Logs, LogsOptions } from '../logs.ts'
 import type { PartitionView } from '../transport/views.ts'
@@ -18,6 +21,8 @@ export class Shedding {
   readonly #options: LogsOptions
   /** For each spare copy, the end of its partition at the previous check. */
   #ends = new Map<TopicName, number>()
+  /** Since when this peer has been a keeper of each partition of which it has no replica. */
+  #keptSince = new Map<TopicName, number>()
   #checkedAt = 0
   #isChecking = false
 
@@ -37,7 +42,23 @@ export class Shedding {
     clock.tasks.run('delete spare replicas', checking, operatingErrors)
   }
 
+  /** A keeper that stands in for an absent voter waits, because it soon becomes a voter or drops its copy. */
+  #openKept(): void {
+    const [{ members, placement }, logs] = [this.#options, this.#logs]
+    const [before, now] = [this.#keptSince, logs.steady.now()]
+    this.#keptSince = new Map()
+    for (const [topic] of placement.held()) {
+      if (!isLogTopic(topic) || logs.partition(topic) !== undefined || !logs.entries.ofTopic(topic)) continue
+      if (!placement.isCarried(topic) || !placement.keepersOf(topic).includes(members.me)) continue
+      const since = before.get(topic) ?? now
+      const waitMs = logs.copies.wanted(topic) < placement.keepOf(topic) ? limits.logShedMs : 2 * limits.logAbsentMs
+      if (now - since < waitMs) this.#keptSince.set(topic, since)
+      else logs.clock.tasks.run('open a replica', logs.replicas.open(topic), operatingErrors)
+    }
+  }
+
   async #checkAll(): Promise<void> {
+    this.#openKept()
     const before = this.#ends
     this.#ends = new Map()
     const spare = [...this.#options.placement.held()].flatMap(([topic]) => (this.#isSpare(topic) ? topic : []))
