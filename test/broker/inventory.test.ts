@@ -7,6 +7,7 @@ import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/base/limits.ts'
+import { brokerOf } from '../../node/gateway/contract.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
 import { Lag } from '../../node/messaging/group/delivery/lag.ts'
 import { serve } from '../../node/serve.ts'
@@ -253,6 +254,16 @@ test('a long queue is not read again when its oldest segment is removed', async 
   middleReads = 0
   await eventually(backlog, [60_000 - log.startOffset])
   assert.is(middleReads, 0)
+})
+
+test('the rates of a deleted log are forgotten', async ({ use }) => {
+  const peer = await peerOf(use)
+  const flows = async () => (await brokerOf(peer, 'api').inventory.list('logFlows')).length
+  await peer.log('orders').create()
+  await peer.log('orders').append(1)
+  assert.is(await flows(), 1)
+  await peer.log('orders').delete()
+  assert.is(await flows(), 0)
 })
 
 test('the quota of queues also counts those that an application has made', async ({ use }) => {

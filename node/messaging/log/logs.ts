@@ -468,6 +468,8 @@ export class Logs {
     this.calls.fail(isOfLog, error)
     this.blocks.forget(isOfLog)
     this.replicas.forget(isOfLog)
+    const { logFlows } = this.topics.traffic
+    for (const flow of logFlows.keys()) if (isOfLog(flow as TopicName)) logFlows.delete(flow)
     for (const topic of new Set(
       [...this.replicas.partitions.keys(), ...this.leaders.remoteViews.keys()].filter(isOfLog),
     )) {
@@ -477,7 +479,10 @@ export class Logs {
       this.#leads.delete(topic)
       this.leaders.remoteViews.delete(topic)
       this.reads.forget(topic)
-      if (partition !== undefined) this.clock.tasks.run('remove a replica', this.replicas.remove(partition), diskErrors)
+      if (partition === undefined) continue
+      // A closing replica reports one more change of its leader.
+      const removing = this.replicas.remove(partition).finally(() => this.#leads.delete(topic))
+      this.clock.tasks.run('remove a replica', removing, diskErrors)
     }
   }
 
