@@ -147,6 +147,29 @@ test('above the memory watermark, HTTP requests are refused and streams wait, wh
   assert.equal(await statuses(), [200, 200])
 })
 
+test("RabbitMQ's management API reports both watermarks as alarms", async ({ use }) => {
+  const { machine, peer, leave, open } = await machineOf(use, { maxMemoryBytes: 100 * MiB })
+  const { address } = await open('rabbitmq-api')
+  const get = (path) => fetch(`http://${address}/api/${path}`, { headers: { authorization: `Basic ${btoa('a:b')}` } })
+  const expect = async (resource) => {
+    const [node] = await (await get('nodes')).json()
+    assert.equal([node.mem_alarm, node.disk_free_alarm], [resource === 'memory', resource === 'disk'])
+    assert.equal([node.mem_limit, node.disk_free_limit], [100 * MiB, 100 * MiB])
+    for (const path of ['alarms', 'local-alarms']) {
+      const answer = await get(`health/checks/${path}`)
+      const expected = resource ? [503, [{ node: peer.id, resource }]] : [200, undefined]
+      assert.equal([answer.status, (await answer.json()).alarms], expected)
+    }
+  }
+  await leave(0)
+  await expect('disk')
+  await leave(1_000 * MiB)
+  await expect(undefined)
+  machine.memoryBytes = 100 * MiB + 1
+  await until(async () => (await peer.status()).troubles.length > 0)
+  await expect('memory')
+})
+
 test('the memory watermark of a real process lifts after a purge, although the allocator keeps the memory', async ({
   use,
 }) => {

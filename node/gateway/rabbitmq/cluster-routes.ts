@@ -92,11 +92,11 @@ async function nodesOf({ inventory }: Broker) {
     const figures = peer && {
       uptime: peer.upMs,
       mem_used: peer.memoryBytes,
-      mem_limit: peer.memoryBytesMax,
-      // A peer slows down single clients instead of raising a memory alarm.
-      mem_alarm: false,
+      mem_limit: peer.resources.find(({ name }) => name === 'memory')?.max ?? peer.memoryBytesMax,
+      mem_alarm: peer.blockedBy === 'memory',
       disk_free: peer.freeBytes,
-      disk_free_alarm: peer.isDiskFull,
+      disk_free_limit: peer.freeBytesMin,
+      disk_free_alarm: peer.isDiskFull || peer.blockedBy === 'disk',
       sockets_used: peer.connections,
       sockets_total: limits.clientConnectionsMax,
       // RabbitMQ lists the nodes that need a restart after a partition. Peers need none.
@@ -104,6 +104,13 @@ async function nodesOf({ inventory }: Broker) {
     }
     return { name, type: 'disc', running: peer !== undefined, ...figures }
   })
+}
+
+async function alarmsOf(broker: Broker): Promise<{ node: string; resource: string }[]> {
+  return (await nodesOf(broker)).flatMap(({ name: node, mem_alarm, disk_free_alarm }) => [
+    ...(mem_alarm ? [{ node, resource: 'memory' }] : []),
+    ...(disk_free_alarm ? [{ node, resource: 'disk' }] : []),
+  ])
 }
 
 function addHealthChecks(add: Add, access: Access): void {
@@ -114,15 +121,14 @@ function addHealthChecks(add: Add, access: Access): void {
       return reason ? { status: 'failed', reason } : { status: 'ok' }
     })
   const stateOf = async ({ peer }: Asked) => (await peer.status()).state
-  check(
-    'health/checks/alarms',
-    async ({ broker }) =>
-      (await nodesOf(broker)).some((node) => node.disk_free_alarm) && 'a peer cannot write to its disk',
-  )
-  check(
-    'health/checks/local-alarms',
-    async (asked) => ['full', 'failing'].includes(await stateOf(asked)) && 'this peer cannot write to its disk',
-  )
+  for (const isLocal of [false, true])
+    add(`GET /health/checks/${isLocal ? 'local-' : ''}alarms`, async ({ broker, reply }) => {
+      const alarms = (await alarmsOf(broker)).filter(({ node }) => !isLocal || node === broker.endpoints.me)
+      if (alarms.length === 0) return { status: 'ok' }
+      reply.code(503)
+      const reason = `There are alarms in effect ${isLocal ? 'on the node' : 'in the cluster'}`
+      return { status: 'failed', reason, alarms }
+    })
   for (const name of ['virtual-hosts', 'is-in-service', 'ready-to-serve-clients'])
     check(`health/checks/${name}`, async (asked) => (await stateOf(asked)) === 'draining' && 'this peer is stopping')
   check(
