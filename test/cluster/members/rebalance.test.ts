@@ -55,6 +55,8 @@ test(
       await until(() => hosts.every((host) => storedOn(host) === 6))
       assert.equal([await loadsOn(first, 'leaders'), await causesOf()], [[2, 2, 2, 2, 2], []])
       assert.equal((await rebalance(first)).moves, [])
+      await world.sleep(1_000)
+      for (const { copies } of (await logOn(first, (log) => log.status())).state) assert.is(copies.length, 3)
 
       // The founder must neither fetch its former partitions again nor begin them anew.
       first.crash('killed')

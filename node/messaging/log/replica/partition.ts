@@ -536,7 +536,7 @@ export class Partition {
   #onHeld(from: ReplicaId, held: Position, isUnsure: boolean): void {
     const lead = this.#lead
     if (lead?.opening?.term !== held.term) return
-    if (held.seq === 0 && !this.#electors().includes(from)) lead.forget(from)
+    if (held.seq === 0 && !this.electors.includes(from)) lead.forget(from)
     lead.onHeld(from, held.seq)
     // An unsure replica may have lost data, so its vote is restricted. Once it has our whole log, we send `level` to
     // lift the restriction. See docs/architecture/logs.md, "Electing a leader", rule 10.
