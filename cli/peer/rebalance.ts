@@ -24,6 +24,8 @@ export async function rebalance(options: Options): Promise<void> {
     const { moves, skipped } = balance
     if (skipped.length > 0 && !cancel)
       note(`${countOf(skipped.length, 'partition')} cannot be planned without all voters: see \`grapevine doctor\``)
+    const absent = cancel || status ? [] : (await peer.peers()).filter(({ state }) => state !== 'running')
+    if (absent.length > 0) note(`members that are not running get no replicas: ${absent.map(peerText).join(', ')}`)
     if (dryRun && !options.json && moves.length > 0) await write(`${movesTable(balance)}\n`)
     if (dryRun || status || !wait || moves.length === 0) note(cancel && !dryRun ? 'cancelled' : progressOf(balance))
     else {

@@ -74,6 +74,10 @@ test(
       await job.ack()
       if (jobs.delete(job.value) && jobs.size === 0) break
     }
+
+    await d.stop()
+    const warning = async () => (await ok(a.run(['peer', 'rebalance', '--dry-run']))).stderr
+    await until(async () => /not running get no replicas: d /.test(await warning()), 60_000, 'the stopped member')
   },
   { deadlineMs: 240_000 },
 )
