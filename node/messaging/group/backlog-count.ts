@@ -4,7 +4,7 @@
  */
 import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import { operatingErrors } from '../../base/tasks.ts'
+import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
 import type { GroupSettings, GroupSummary } from '../../base/types.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { Lag } from './delivery/lag.ts'
@@ -91,6 +91,7 @@ export class BacklogCounts {
     const running = counting !== undefined && clock.now() - beganAt >= waitMs ? lag.estimate() : undefined
     if (running !== undefined) return running
     const updating = update()
+    updating.catch(awaitedElsewhere)
     const estimate = (await waitAtMost(clock, waitMs, updating)) ? undefined : lag.estimate()
     if (estimate === undefined) await updating
     else clock.tasks.run('count a backlog', updating, operatingErrors)
