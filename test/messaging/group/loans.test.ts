@@ -62,6 +62,14 @@ test('a return ends one loan, also if it is heard before that loan or after the 
   assert.is(all.heldUntil(feed, 1), undefined)
 })
 
+test("a lender's late report of the visibility timeout does not undo the borrower's change", () => {
+  const { all, clock, lend } = loans()
+  lend(1, 900_000)
+  all.onReturn(ben, { type: 'return', to: ann, nacks: [], extensions: [[feed, 1, 1, 1, 1_000]] })
+  all.onWait([[3, feed, 1, 900_000]], clock.now(), ann)
+  assert.is(all.heldUntil(feed, 1), clock.now() + 1_000)
+})
+
 test('a member that reads of a loan in a snapshot respects it, but trusts more what it heard itself', () => {
   const { all, clock, lend } = loans()
   lend(1, 1_000)

@@ -56,6 +56,8 @@ interface HeldRecord {
    * those loans that have not ended. The default is 1.
    */
   loans?: number
+  /** Whether the borrower has set `until`. The lender's report of the first timeout is older, but may arrive later. */
+  isExtended?: boolean
   /**
    * The member that delivered the record and, if the record was lent, its borrower. If one of these members announces
    * that the delivery has ended, the record may be redelivered before `until`.
@@ -149,7 +151,7 @@ export class Loans {
       this.#end(feed, index, from)
       const known = this.#held.get(id)
       const isOutElsewhere = known?.witnesses !== undefined
-      if (ms === 0 || isOutElsewhere) continue
+      if (ms === 0 || isOutElsewhere || (known?.isExtended && known.until > now)) continue
       // If the record is on loan, keep the loan, so that the borrower can still extend it or give the record back.
       if (known?.by !== undefined && known.until > now) known.until = Math.max(known.until, until)
       // If `#held` is full, do not track this delay. Making room could evict a loan, and the lent record would then be
@@ -264,7 +266,7 @@ export class Loans {
       held.loans = loans - 1
       return true
     }
-    this.#hold({ slot, feed, index, by, until, attempts, loans })
+    this.#hold({ slot, feed, index, by, until, attempts, loans, isExtended: by !== undefined })
     this.#options.onRescheduled(feed, index, until)
     return true
   }
