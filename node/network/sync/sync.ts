@@ -67,6 +67,8 @@ const tickMs = limits.stallMs / 3
 
 export class Sync {
   readonly origins = new BatchOrigins()
+  /** Counts the links that have closed. The last batches of a lost friend may have reached only other friends. */
+  lostLinks = 0
   readonly #options: SyncOptions
   readonly #holdings = new Holdings()
   readonly #waiters: ConditionWaiters
@@ -263,6 +265,7 @@ export class Sync {
   }
 
   #onClose(peer: PeerId): void {
+    this.lostLinks++
     this.#replicator.onLost(peer)
     this.origins.onLost(peer)
     this.#waiters.check()

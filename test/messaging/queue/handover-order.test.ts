@@ -47,4 +47,60 @@ test('a consumer does not wait for ever for a slot with a message in flight', ()
     assert.ok(records.length > values.length / 2)
   }))
 
+const valuesOf = (records: QueueRecord<number>[]) => records.map(({ value }) => value)
+
+for (const apartMs of [1_500, 2_500, 3_500, 4_500])
+  test(`a consumer keeps the order when it moves off two peers that die ${apartMs} ms apart`, () =>
+    simulate({ peers: 3 }, async (world) => {
+      const [a, b, c] = world.peers
+      const first = consume(a)
+      // Heartbeats go on while a message is in flight, and counting makes the other peers follow them.
+      await jobs(a).send(-1)
+      await Promise.all([jobs(b).stats(), jobs(c).stats(), world.sleep(3_000)])
+      await first.records[0].ack()
+      await a.crash()
+      consume(b)
+      await c.topic<number>('jobs').publishMany(values.map((value) => ({ value })))
+      await world.sleep(apartMs)
+      await b.crash()
+      const { records } = consume(c)
+      await world.until(() => records.length === values.length)
+      assert.equal(valuesOf(records), values)
+    }))
+
+test('a sender that moves off a dead peer does not overtake what only a third peer has', () =>
+  simulate({ peers: 3 }, async (world) => {
+    const [a, , c] = world.peers
+    const { records } = consume(c)
+    await jobs(c).send(0)
+    await jobs(a).send(1)
+    await world.sleep(20_000)
+    await world.link(a, c, { bytesPerSecond: 1_000_000 })
+    await jobs(a).send(Array.from({ length: 40_000 }, () => world.random()))
+    await jobs(a).send(2)
+    await a.crash()
+    await world.until(async () => (await c.friends()).length === 1)
+    await jobs(c).send(3)
+    await world.until(() => records.length === 5)
+    assert.equal(valuesOf(records).filter(Number.isInteger), [0, 1, 2, 3])
+  }))
+
+test('messages that are on their way to a consumer do not overtake those that it gives back unread', () =>
+  simulate({ peers: 2 }, async (world) => {
+    const received: number[] = []
+    world.peers[0].run(async (peer) => {
+      const queue = jobs(peer)
+      const consumer = queue.consume({ concurrency: 100 })
+      await queue.send(0)
+      await world.sleep(3_000)
+      await queue.send(1, { confirm: 0 })
+      await world.sleep(2)
+      // A gateway does this when its client lowers the prefetch.
+      consumer.limit(50)
+      for await (const { value } of consumer) received.push(value)
+    })
+    await world.until(() => received.length === 2)
+    assert.equal(received, [0, 1])
+  }))
+
 test.run()

@@ -34,6 +34,7 @@ export class DeadLetterMover {
     target: { concurrency: 0, push: () => undefined, onRevoked: () => undefined },
     count: 0,
     lateUntil: 0,
+    announcing: new Set(),
   }
   #maxReceives = Number.POSITIVE_INFINITY
 

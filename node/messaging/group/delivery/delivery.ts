@@ -118,6 +118,8 @@ export interface Recipient {
    */
   lateUntil: number
   last?: Promise<void>
+  /** The assignments whose attempts are being announced, and that the target has not received yet. */
+  readonly announcing: Set<readonly Delivery[]>
 }
 
 /** Settles deliveries. Unless stated otherwise, each method fails with `LeaseLost` if the delivery has ended. */

@@ -13,7 +13,7 @@ import { Indexes } from '../progress/indexes.ts'
 import { type Pacing, receivesMaxOf, retryMsOf } from '../settings.ts'
 import type { AdmitLarge, RecordId, ReturnReason } from './backlog.ts'
 import { DeadLetterMover } from './dead-letter-mover.ts'
-import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, UnusedAttempt } from './delivery.ts'
+import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, Recipient, UnusedAttempt } from './delivery.ts'
 import type { DeliveryLog } from './delivery-log.ts'
 import { DuplicateCheck, type DuplicateCheckOptions } from './duplicate-check.ts'
 import { leaseLost } from './lease-lost.ts'
@@ -169,7 +169,7 @@ export class Dispatcher implements AckHandler {
     for (const delivery of taken) delivery.assignedTo = recipient
     recipient.count += taken.length
     recipient.lowAt = recipient.count >>> 1
-    await this.#loadAndPush(target, taken, undefined, () => undefined)
+    await this.#loadAndPush(recipient, taken, undefined, () => undefined)
   }
 
   assignedCount(target: DeliveryTarget): number {
@@ -274,7 +274,9 @@ export class Dispatcher implements AckHandler {
     const delayMs = askedMs || (reason === 'refused' ? retryMsOf(this.#options, delivery) : 0)
     const isLast = reason === 'refused' && delivery.attempt >= receivesMaxOf(settings)
     const at = delayMs > 0 && !isLast ? clock.now() + delayMs : 0
+    const isUnread = reason === 'unused' || (reason === 'gone' && !backlog.isInFlight(delivery))
     if (!backlog.requeue(delivery, at, reason === 'refused' && settings.keepPlace ? 'gone' : reason)) return undefined
+    if (isUnread && at === 0 && delivery.announcedAttempt > 0) this.#recall(delivery.assignedTo)
     release(delivery)
     if (reason !== 'rejected' && reason !== 'expired') this.#requeueBehind(delivery)
     if (at > 0) this.#timer.wakeAt(at)
@@ -291,6 +293,14 @@ export class Dispatcher implements AckHandler {
   #requeueBehind(delivery: Delivery): void {
     const { backlog } = this.#options
     for (const behind of backlog.assignedBehind(delivery)) if (backlog.requeue(behind, 0, 'unused')) release(behind)
+  }
+
+  /** Requeues the records that are on their way to the recipient. They would overtake a record that it gave back. */
+  #recall(recipient: Recipient | undefined): void {
+    if (!recipient?.announcing.size) return
+    const later = [...recipient.announcing].flat()
+    recipient.announcing.clear()
+    for (const delivery of later) if (!this.#deadLetters.moving.has(delivery)) this.requeue(delivery)
   }
 
   returnUnused(delivery: Delivery): void {
@@ -473,7 +483,8 @@ export class Dispatcher implements AckHandler {
       recipient.target.onTaken?.(taken.length)
       logged.push(
         new Promise((onLogged) => {
-          recipient.last = this.#loadAndPush(recipient.target, taken, recipient.last, onLogged)
+          recipient.announcing.add(taken)
+          recipient.last = this.#loadAndPush(recipient, taken, recipient.last, onLogged)
         }),
       )
     }
@@ -503,7 +514,7 @@ export class Dispatcher implements AckHandler {
    * `previous` is the result of the previous call for this target. We await it so that the records arrive in order.
    */
   async #loadAndPush(
-    target: DeliveryTarget,
+    { target, announcing }: Recipient,
     taken: readonly Delivery[],
     previous: Promise<void> | undefined,
     onLogged: () => void,
@@ -533,11 +544,12 @@ export class Dispatcher implements AckHandler {
           .catch(this.#tasks.reporting('move a dead letter'))
       else loaded.push(one)
     }
-    const write = loaded.length > 0 && this.#options.deliveryLog.logAttempts(loaded.map(({ delivery }) => delivery))
+    const attempts = loaded.map(({ delivery }) => delivery).filter(({ assignedTo }) => assignedTo !== undefined)
+    const write = attempts.length > 0 && this.#options.deliveryLog.logAttempts(attempts)
     onLogged()
-    if (!write) return previous
-    const isWritten = (await write.confirmed.catch(onFailed)) && !this.#options.isCutOff()
+    const isWritten = !write || ((await write.confirmed.catch(onFailed)) && !this.#options.isCutOff())
     await previous
+    announcing.delete(taken)
     const now = this.#options.clock.now()
     const isNext = isWritten && this.#pauses === pauses
     for (const one of loaded) {

@@ -17,7 +17,7 @@ interface MergeParts {
   readonly clock: Clock
   readonly topics: Pick<Topics, 'behindMs'>
   readonly registry: Pick<TopicRegistry, 'deletedAt'>
-  readonly sync: Pick<Sync, 'targets' | 'until'>
+  readonly sync: Pick<Sync, 'targets' | 'until' | 'settled' | 'lostLinks'>
 }
 
 /** The first unread batch of a feed. */
@@ -49,12 +49,14 @@ export class FeedMerge {
   #restarts = 0
   /** The last catch-up gave up with this many batches missing. The next waits only if that has changed. */
   #stalledAt = 0
+  #lostLinks: number
   #newest = 0
   #hasWrongClock = false
 
   constructor(log: TopicLog, parts: MergeParts) {
     this.#log = log
     this.#parts = parts
+    this.#lostLinks = parts.sync.lostLinks
   }
 
   /** Returns the batch's sort key. After a clock was far off, all batches get one key, and keep their arrival order. */
@@ -81,6 +83,11 @@ export class FeedMerge {
   /** Waits for the other feeds that this peer is fetching now, because they may be older than `feed`. */
   async #catchUp(feed: FeedId): Promise<void> {
     const [log, { sync }] = [this.#log, this.#parts]
+    // A client of a dead peer goes on through another peer, and must not overtake its own confirmed messages.
+    if (this.#lostLinks !== sync.lostLinks) {
+      this.#lostLinks = sync.lostLinks
+      await sync.settled(log.topic, stallMs, 'heard')
+    }
     const wanted = [...sync.targets(log.topic)].filter(([other]) => other !== feed)
     const missing = () =>
       wanted.reduce((sum, [id, last]) => sum + Math.max(0, last - (log.feeds.get(id)?.last ?? 0)), 0)
@@ -100,7 +107,7 @@ export class FeedMerge {
   /** Returns the oldest unread batch behind `at` in the log, if that batch was sent before `at`. */
   async older(at: StoredBatch, isNewFeed: boolean): Promise<StoredBatch | undefined> {
     const [log, restarts] = [this.#log, this.#restarts]
-    if (isNewFeed) await this.#catchUp(at.batch.head.feed)
+    if (isNewFeed || this.#lostLinks !== this.#parts.sync.lostLinks) await this.#catchUp(at.batch.head.feed)
     if (log.feeds.size < 2 || at.nextOffset >= log.endOffset || this.#hasWrongClock || this.#restarts !== restarts)
       return undefined
     this.#merging ??= { fronts: [], listed: new Set(), early: new Map(), listedAt: 0 }

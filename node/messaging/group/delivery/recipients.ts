@@ -21,7 +21,7 @@ export class Recipients {
   readonly #left = new WeakMap<DeliveryTarget, Recipient>()
 
   add(target: DeliveryTarget): void {
-    this.#present.set(target, this.#left.get(target) ?? { target, count: 0, lateUntil: 0 })
+    this.#present.set(target, this.#left.get(target) ?? { target, count: 0, lateUntil: 0, announcing: new Set() })
   }
 
   delete(target: DeliveryTarget): void {

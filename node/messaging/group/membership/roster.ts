@@ -78,7 +78,8 @@ export class Roster {
    */
   readonly #slotCount: number
   #consumers = 1
-  #grantedAt = Number.NEGATIVE_INFINITY
+  #gathersUntil = Number.NEGATIVE_INFINITY
+  #entered = { at: Number.NEGATIVE_INFINITY, beat: 0 }
   #active: readonly PeerId[] = []
   #isLeaving = true
   #firstLeavingBeat = Number.POSITIVE_INFINITY
@@ -212,13 +213,21 @@ export class Roster {
 
   /** Call this when this member is granted a slot. */
   onGranted(now: number): void {
-    this.#grantedAt = now
+    // If another member seems active but is dead, its share of the slots follows when its lease has ended.
+    const leaseMs = this.#liveness.active(now).length > 0 ? this.#options.settings.leaseMs : 0
+    this.#gathersUntil = now + leaseMs + limits.groupGatherBeats * this.#beatMs
   }
 
-  /** Whether this member is the only active member, was just granted some slots, and expects the others soon. */
+  /**
+   * Whether this member was just granted some slots, and expects the others soon. A member that has shown no sign of
+   * life since we entered does not count as a rival, because our consumer may have come from that member's dead peer.
+   */
   isGathering(now: number): boolean {
-    if (this.#isLeaving || now - this.#grantedAt >= limits.groupGatherBeats * this.#beatMs) return false
-    return this.#liveness.active(now).length === 0 && this.terms().some((_, slot) => !this.isHeld(slot))
+    if (this.#isLeaving || now >= this.#gathersUntil) return false
+    const { at, beat } = this.#entered
+    const isRival = (peer: PeerId) =>
+      this.#acks.hasAcked(peer, beat) || now - this.silentFor(peer, now) > at + this.#beatMs
+    return !this.#liveness.active(now).some(isRival) && this.terms().some((_, slot) => !this.isHeld(slot))
   }
 
   claimantOf(slot: number): PeerId | undefined {
@@ -274,6 +283,7 @@ export class Roster {
     if (!this.#isLeaving) return
     this.#isLeaving = false
     this.#firstLeavingBeat = Number.POSITIVE_INFINITY
+    this.#entered = { at: now, beat: this.nextBeat }
     this.#listening.onEnter(now, this.nextBeat, hasPeers)
   }
 
