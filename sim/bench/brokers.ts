@@ -1,4 +1,4 @@
-/** Starts the brokers of one system in a temporary directory, for the scripts that compare protocols. */
+/** Starts the brokers of one system in a temporary directory. */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -12,6 +12,8 @@ export type CommandsIn = (folder: string) => Promise<BrokerCommand[]>
 
 export interface Brokers {
   ports: number[]
+  /** Retries `attempt` until it succeeds. See `Daemon.ready`. */
+  ready(attempt: () => Promise<unknown>): Promise<void>
   /** Sums a figure over all brokers. */
   total(figure: keyof ProcessUse): number
 }
@@ -26,7 +28,11 @@ export async function withBrokers<T>(commandsIn: CommandsIn, act: (brokers: Brok
   const daemons = commands.map(({ program, args }) => new Daemon(program, args, {}))
   try {
     await Promise.all(daemons.map((daemon, at) => daemon.ready(() => reach(ports[at] as number))))
-    return await act({ ports, total: (figure) => daemons.reduce((sum, { pid }) => sum + processUse(pid)[figure], 0) })
+    return await act({
+      ports,
+      ready: (attempt) => (daemons[0] as Daemon).ready(attempt),
+      total: (figure) => daemons.reduce((sum, { pid }) => sum + processUse(pid)[figure], 0),
+    })
   } finally {
     await Promise.all(daemons.map((daemon) => daemon.stop()))
     rmSync(folder, { recursive: true, force: true })

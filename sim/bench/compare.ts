@@ -1,7 +1,7 @@
 import { nodeFlags } from './client-pool.ts'
 import { medianOf, type Ratio, ratioOf, turnsOf } from './rounds.ts'
 import { loadSystem, type SystemName } from './systems/all.ts'
-import type { System } from './systems/system.ts'
+import type { About } from './systems/system.ts'
 
 export interface Figure {
   name: string
@@ -20,37 +20,39 @@ export interface Turn {
 }
 
 /** A target for the ratio of two figures. The target is a minimum if higher is better, and otherwise a maximum. */
-export interface Aim {
-  of: SystemName
+export interface Aim<Name = SystemName> {
+  of: Name
   figure: string
   /** The system to compare with. If undefined, `ratio` is a target for the figure itself. */
-  to?: SystemName
+  to?: Name
   toFigure?: string
   ratio: number
 }
 
-export interface Comparison {
+export interface Comparison<Name = SystemName> {
   name: string
   title: string
   /** The figures that are measured. The first is the main figure. */
   figures: readonly Figure[]
   /** The systems that are measured. The first is compared with each of the others. */
-  systems: readonly SystemName[]
-  aims: readonly Aim[]
+  systems: readonly Name[]
+  aims: readonly Aim<Name>[]
   /** If true, the systems are measured without a warm-up run. */
   isCold?: boolean
-  turn(system: SystemName): Promise<Turn>
+  /** Needed unless the systems are those of `systems/all.ts`. */
+  about?(system: Name): About
+  turn(system: Name): Promise<Turn>
 }
 
 export interface CompareOptions {
   rounds: number
   cold?: boolean
-  only?: readonly SystemName[] | undefined
+  only?: readonly string[] | undefined
   onProgress(line: string): void
 }
 
 export interface Row {
-  system: SystemName
+  system: string
   version: string
   client: string
   durability: string
@@ -86,14 +88,14 @@ export interface Compared {
   skipped: { system: string; why: string }[]
 }
 
-export async function compare(comparison: Comparison, options: CompareOptions): Promise<Compared> {
+export async function compare(comparison: Comparison<string>, options: CompareOptions): Promise<Compared> {
   const { name, title, figures } = comparison
   const { rounds, cold = comparison.isCold ?? false, only = comparison.systems, onProgress } = options
   const wanted = comparison.systems.filter((system) => only.includes(system))
-  const loaded = new Map<SystemName, System>()
-  const needs = new Map<SystemName, string>()
+  const loaded = new Map<string, About>()
+  const needs = new Map<string, string>()
   for (const system of wanted) {
-    const one = await loadSystem(system)
+    const one = comparison.about?.(system) ?? (await aboutPooled(system as SystemName))
     if (one.version() === undefined) needs.set(system, one.needs ?? 'what it needs')
     else loaded.set(system, one)
   }
@@ -103,8 +105,8 @@ export async function compare(comparison: Comparison, options: CompareOptions): 
     .map((system) => ({ system, why: `${needs.get(system)} is not installed here` }))
   for (const { system, why } of skipped) onProgress(`${name}: ${system} is left out: ${why}`)
 
-  const turns = new Map<SystemName, (Turn | undefined)[]>(here.map((system) => [system, []]))
-  const take = async (system: SystemName, round: string): Promise<Turn | undefined> => {
+  const turns = new Map<string, (Turn | undefined)[]>(here.map((system) => [system, []]))
+  const take = async (system: string, round: string): Promise<Turn | undefined> => {
     const turn = await comparison.turn(system).catch((error: unknown) => {
       onProgress(`${name}: ${round}: ${system} failed: ${error instanceof Error ? error.message : String(error)}`)
     })
@@ -119,9 +121,14 @@ export async function compare(comparison: Comparison, options: CompareOptions): 
   return { name, title, figures, rows, ratios: ratiosOf(comparison, rows), skipped }
 }
 
+async function aboutPooled(name: SystemName): Promise<About> {
+  const system = await loadSystem(name)
+  return { ...system, client: `${system.client}, node ${nodeFlags.join(' ')}` }
+}
+
 function rowOf(
-  name: SystemName,
-  { version, client, durability }: System,
+  name: string,
+  { version, client, durability }: About,
   figures: readonly Figure[],
   turns: readonly (Turn | undefined)[],
 ): Row {
@@ -142,19 +149,18 @@ function rowOf(
     ...(lost > (typical?.lost ?? 0) ? [`in another round ${(lost * 100).toFixed(2)} % lost`] : []),
     ...(failed > 0 ? [`failed in ${failed} of ${turns.length} rounds`] : []),
   ].join(', ')
-  const started = `${client}, node ${nodeFlags.join(' ')}`
-  const about = { system: name, version: version() ?? '', client: started, durability }
+  const about = { system: name, version: version() ?? '', client, durability }
   return { ...about, figures: byRound, medians, beside, ...(lost > 0 && { lost }) }
 }
 
 /** Computes the ratios that have a target, then the first system's main figure relative to each other system. */
-function ratiosOf({ aims, systems: names, figures }: Comparison, rows: readonly Row[]): ComparedRatio[] {
+function ratiosOf({ aims, systems: names, figures }: Comparison<string>, rows: readonly Row[]): ComparedRatio[] {
   const [first] = names
   const [figure] = figures
   if (first === undefined || figure === undefined) return []
   const others = names
     .filter((to) => to !== first && !aims.some((aim) => aim.to === to && aim.of === first))
-    .map((to): Omit<Aim, 'ratio'> & { ratio?: number } => ({ of: first, figure: figure.name, to }))
+    .map((to): Omit<Aim<string>, 'ratio'> & { ratio?: number } => ({ of: first, figure: figure.name, to }))
   return [...aims, ...others].flatMap(({ of, figure: name, to, toFigure = name, ratio: aim }) => {
     const seriesOf = (system: string, figure: string) => rows.find((row) => row.system === system)?.figures[figure]
     const ones = seriesOf(of, name)

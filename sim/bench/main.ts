@@ -16,7 +16,7 @@ import {
   savedResultOf,
   saveResults,
 } from './saved-results.ts'
-import { type SystemName, systemNames } from './systems/all.ts'
+import { delaySyncs, isUndelayed } from './slow-sync.ts'
 
 /** The maximum number of bytes that all peers together may send per byte delivered. */
 const ratioMax = 1.15
@@ -49,7 +49,8 @@ function pathFor(act: (path: string) => unknown): (path: string) => string {
 
 interface Flags {
   rounds?: number
-  only?: SystemName[]
+  only?: string[]
+  syncDelay?: number
   quick?: boolean
   json?: boolean
   save?: string
@@ -76,6 +77,11 @@ async function runAll(names: readonly string[], flags: Flags): Promise<void> {
     program.error(
       `There is nothing to measure: ${all.map(({ name, systems }) => `${name} has ${systems.join(', ')}`).join('; ')}.`,
     )
+  if (flags.syncDelay !== undefined) {
+    const undelayed = (only ?? wanted.flatMap(({ systems }) => systems)).find(isUndelayed)
+    if (undelayed !== undefined) program.error(`--sync-delay cannot slow ${undelayed}: leave it out with --only.`)
+    delaySyncs(flags.syncDelay)
+  }
   /**
    * The comparisons to repeat. They run last, because another process may be loading the machine for several minutes.
    */
@@ -133,7 +139,8 @@ function hasFallen(before: SavedResult, now: SavedResult): boolean {
   return isAlike(before, now) && changesOf(before, now).some((change) => change.hasFallen)
 }
 
-const comparisons: Comparison[] = comparisonsOf('full')
+const comparisons: Comparison<string>[] = comparisonsOf('full')
+const systemNames = [...new Set(comparisons.flatMap(({ systems }) => systems))]
 const program = new Command('bench').description('Measure Grapevine on this machine, beside other systems.')
 program
   .enablePositionalOptions()
@@ -148,6 +155,11 @@ program
     wholeFrom(1),
   )
   .addOption(new Option('--only <system...>', 'these systems').choices(systemNames))
+  .addOption(
+    new Option('--sync-delay <ms>', 'adds this time to each sync, as on a cloud disk')
+      .argParser(wholeFrom(1))
+      .conflicts(['save', 'against']),
+  )
   .option('--quick', 'some comparisons and systems, without a warm-up')
   .option('--save <file>', 'keeps the results, and the machine, in this JSON file', pathFor(keepNothing))
   .option(

@@ -48,7 +48,7 @@ const tables = {
     ...against('publish-one', 'Synchronous publish', ['jetstream', 'redis']),
     ...against('publish-one', 'Synchronous publish, replicated', ['rabbitmq-cluster', 'jetstream-cluster']),
     ...against('group', 'Consumer group', ['jetstream', 'rabbitmq', 'redis']),
-    ...against('amqp', 'AMQP publish', ['rabbitmq-classic', 'rabbitmq', 'rabbitmq-cluster'], 'published'),
+    ...against('amqp', 'AMQP publish', ['rabbitmq-classic', 'rabbitmq'], 'published'),
     ...against('amqp', 'AMQP consume', ['rabbitmq-classic'], 'received and acknowledged'),
     ...against('sqs', 'SQS send', ['elasticmq'], 'sent'),
     ...against('sqs', 'SQS receive and delete', ['elasticmq'], 'received and deleted'),

@@ -5,14 +5,20 @@ import { amqpComparison, amqpWorkload } from './amqp.ts'
 import { catchUpComparison, catchUpWorkload } from './catch-up.ts'
 import { fanOutComparison, fanOutWorkloads, watchedComparison, watchedWorkload } from './fan-out.ts'
 import { groupComparison, groupWorkload } from './group.ts'
+import { jmsComparison } from './jms.ts'
+import { kafkaComparison, partitionsComparison } from './kafka.ts'
 import { busyComparison, busyWorkload, hopComparison, hopWorkload, type LatencyWorkload } from './latency.ts'
 import { logComparison, logWorkload } from './log.ts'
 import { memoryComparison } from './memory.ts'
+import { mqttComparison } from './mqtt.ts'
 import { openingComparison, openingWorkload } from './opening.ts'
 import { publishComparison, publishWorkloads } from './publish.ts'
+import { pulsarComparison } from './pulsar.ts'
+import { queuesComparison } from './queues.ts'
 import { scaleComparison, scaleWorkload } from './scale.ts'
 import { spreadComparison, spreadWorkload } from './spread.ts'
 import { sqsComparison, sqsWorkload } from './sqs.ts'
+import { startComparison } from './start.ts'
 
 /** The comparisons and systems that `--quick` runs. These systems start fast and depend little on the disk. */
 const quick: Record<string, readonly SystemName[]> = {
@@ -25,7 +31,7 @@ const quick: Record<string, readonly SystemName[]> = {
 
 const quickHops = hopWorkload.records / 2
 
-export function comparisonsOf(extent: Extent): Comparison[] {
+export function comparisonsOf(extent: Extent): Comparison<string>[] {
   if (extent === 'full') return all(hopWorkload)
   return all({ records: quickHops }).flatMap((comparison) => {
     const systems = quick[comparison.name]
@@ -33,7 +39,7 @@ export function comparisonsOf(extent: Extent): Comparison[] {
   })
 }
 
-function all(hops: LatencyWorkload): Comparison[] {
+function all(hops: LatencyWorkload): Comparison<string>[] {
   return [
     ...fanOutWorkloads.map(fanOutComparison),
     ...publishWorkloads.map(publishComparison),
@@ -43,6 +49,14 @@ function all(hops: LatencyWorkload): Comparison[] {
     groupComparison(groupWorkload),
     sqsComparison(sqsWorkload),
     amqpComparison(amqpWorkload),
+    kafkaComparison(1),
+    kafkaComparison(3),
+    jmsComparison(),
+    mqttComparison(),
+    pulsarComparison(),
+    partitionsComparison(),
+    queuesComparison(),
+    startComparison(),
     catchUpComparison(catchUpWorkload),
     openingComparison(openingWorkload),
     memoryComparison(),

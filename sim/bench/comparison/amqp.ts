@@ -30,13 +30,11 @@ export function amqpComparison({ records }: AmqpWorkload): Comparison {
       { name: 'received and acknowledged', unit: '/s', better: 'more' },
       { name: call, unit: ' ms', better: 'less', digits: 2 },
     ],
-    systems: ['grapevine-amqp', 'rabbitmq-classic', 'rabbitmq', 'rabbitmq-cluster'],
+    systems: ['grapevine-amqp', 'rabbitmq-classic', 'rabbitmq'],
     aims: [
       aim('published', 'rabbitmq-classic', 4),
       aim('received and acknowledged', 'rabbitmq-classic', 3),
       aim(call, 'rabbitmq-classic', 1.5),
-      aim('published', 'rabbitmq-cluster', 5),
-      aim('received and acknowledged', 'rabbitmq-cluster', 5),
     ],
     // No separate warm-up run is needed, because each measurement warms up its own server.
     isCold: true,

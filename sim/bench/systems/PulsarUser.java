@@ -5,7 +5,7 @@ import java.util.concurrent.atomic.*;
 import org.apache.pulsar.client.api.*;
 
 /**
- * The client of sim/bench/pulsar.ts. The arguments are the service URLs. Each line of input is a task, and the answer
+ * The client of comparison/pulsar.ts. The arguments are the service URLs. Each line of input is a task, and the answer
  * is the task's duration in ms: `publish|consume TOPIC MESSAGES BYTES BATCHED`.
  */
 public class PulsarUser {

@@ -38,8 +38,6 @@ const loaders = {
 
 export type SystemName = keyof typeof loaders
 
-export const systemNames = Object.keys(loaders) as SystemName[]
-
 export function loadSystem(name: SystemName): Promise<System> {
   return loaders[name]()
 }

@@ -2,14 +2,15 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { Kafka, logLevel } from 'kafkajs'
 import type { Published } from '../client.ts'
 import { clusterOf, Daemon, freePort, programOf } from './daemon.ts'
+import { jarVersionIn } from './java.ts'
 import type { BrokerCommand } from './serving-peers.ts'
 import type { Client, Server, System } from './system.ts'
 
@@ -29,7 +30,7 @@ function system(durability: string, settings: readonly string[]): System {
     client: 'org.apache.kafka:kafka-clients, in Java, with acks=all',
     durability: `three replicas, confirmed by all that are in sync; ${durability}`,
     needs: 'Kafka (KAFKA_CLASSPATH)',
-    version: () => (programOf('java') === undefined ? undefined : versionIn(classPath)),
+    version: () => jarVersionIn(classPath, 'kafka_'),
     async start(folder) {
       const brokers = await formatKafka(folder, 3, ['min.insync.replicas=2'])
       const { place, stop } = await clusterOf(brokers.map(startBroker))
@@ -48,7 +49,6 @@ function system(durability: string, settings: readonly string[]): System {
   }
 }
 
-/** A broker that has not been started yet. */
 /** Formats the directories of a cluster in which every broker is also a controller. */
 export async function formatKafka(
   folder: string,
@@ -86,11 +86,6 @@ async function startBroker({ port, program, args }: BrokerCommand): Promise<Serv
     await once(socket, 'connect').finally(() => socket.destroy())
   })
   return { place: `127.0.0.1:${port}`, stop: () => daemon.stop() }
-}
-
-function versionIn(path: string): string | undefined {
-  const found = path.split(delimiter).find((jar) => /kafka_[\d.]+-[\d.]+\.jar$/.test(jar) && existsSync(jar))
-  return found === undefined ? undefined : /-([\d.]+)\.jar$/.exec(found)?.[1]
 }
 
 class KafkaUser implements Client {

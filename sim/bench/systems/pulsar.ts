@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { freePort } from './daemon.ts'
 import type { BrokerCommand } from './serving-peers.ts'
 
-const classPath = process.env.PULSAR_CLASSPATH ?? ''
+export const classPath = process.env.PULSAR_CLASSPATH ?? ''
 const opened = ['java.io', 'java.nio', 'sun.nio.ch', 'jdk.internal.misc', 'sun.net', 'java.util.zip', 'java.lang']
 const modules = [...opened.map((name) => `java.base/${name}`), 'java.management/sun.management']
 export const javaArgs = [

@@ -85,6 +85,7 @@ async function startNode({ folder, name, mapperPort, config }: NodeOptions): Pro
   const place = `amqp://127.0.0.1:${port}`
   const env = {
     PATH: process.env.PATH,
+    LD_PRELOAD: process.env.LD_PRELOAD,
     LANG: 'C.UTF-8',
     HOME: folder,
     RABBITMQ_NODENAME: name,

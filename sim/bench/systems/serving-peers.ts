@@ -1,8 +1,8 @@
 /** The commands that start a cluster of peers that serve one protocol. */
-import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { freePort } from './daemon.ts'
+import { builtFile } from './package.ts'
 
 export interface BrokerCommand {
   /** The port for clients. */
@@ -11,14 +11,13 @@ export interface BrokerCommand {
   args: string[]
 }
 
-const root = join(import.meta.dirname, '../../..')
-const command = join(root, 'dist/cli/main.js')
-let isBuilt = false
-
-/** Builds the package, because the bundle that users install starts faster and needs less memory than the source. */
-export async function servingPeers(protocol: string, folder: string, count: number): Promise<BrokerCommand[]> {
-  if (!isBuilt) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'pipe' })
-  isBuilt = true
+export async function servingPeers(
+  protocol: string,
+  folder: string,
+  count: number,
+  checkout?: string,
+): Promise<BrokerCommand[]> {
+  const command = builtFile('cli/main.js', checkout)
   const ports = await Promise.all(
     Array.from({ length: count }, async () => ({ port: await freePort(), mesh: await freePort() })),
   )

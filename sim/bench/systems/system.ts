@@ -57,13 +57,16 @@ export interface ClientInfo {
   use: Use
 }
 
-export interface System {
+export interface About {
   client: string
   durability: string
   /** Returns the system's version, or undefined if no suitable version is installed. */
   version(): string | undefined
   /** The program that must be installed to benchmark this system. Undefined if this package is enough. */
   needs?: string
+}
+
+export interface System extends About {
   start(folder: string): Promise<Server>
   connect(place: string, info: ClientInfo): Promise<Client>
 }
