@@ -8,13 +8,12 @@
  * packages without a registry. test/install/git.test.ts covers the real installation.
  */
 import { spawn, spawnSync } from 'node:child_process'
-import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
+import { freePort } from '../sim/bench/systems/daemon.ts'
 import { stretched } from '../sim/real/chaos/until.ts'
 import { type Block, blocksOf, isGuide, modules, pages, sandbox } from './helper/manual.ts'
 import { main } from './helper/process.ts'
@@ -147,20 +146,8 @@ function npmFunction(home: string): string {
 
 async function withFreePorts(text: string): Promise<string> {
   const free = new Map<string, number>()
-  for (const port of new Set(text.match(portPattern))) free.set(port, await freePort([...free.values()]))
+  for (const port of new Set(text.match(portPattern))) free.set(port, await freePort())
   return text.replace(portPattern, (port) => String(free.get(port)))
-}
-
-/** Lies below the range from which the system assigns ports, so no other socket takes it while its peer is down. */
-async function freePort(taken: number[]): Promise<number> {
-  for (;;) {
-    const port = randomInt(10_000, 20_000)
-    if (taken.includes(port)) continue
-    const server = createServer().listen(port, '127.0.0.1')
-    const isFree = await once(server, 'listening').then(Boolean, () => false)
-    await new Promise((resolve) => server.close(resolve))
-    if (isFree) return port
-  }
 }
 
 test.run()

@@ -4,10 +4,10 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
+import { freePort } from '../../sim/bench/systems/daemon.ts'
 import { linesOf } from '../helper/process.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -60,15 +60,6 @@ class Member {
   }
 }
 
-/** Ports that nobody has: a peer that is replaced keeps its address. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.once('listening', resolve))))
-  const ports = servers.map((server) => (server.address() as { port: number }).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
-}
-
 const valuesOf = (members: Member[], type: MemberLine['type'], of: MemberLine['of']): string[] =>
   members.flatMap(({ lines }) => lines.filter((line) => line.type === type && line.of === of)).map(({ value }) => value)
 
@@ -99,7 +90,7 @@ async function atWork(members: Member[], logs: readonly LogName[]): Promise<void
 
 async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTools): Promise<void> {
   const folder = dir()
-  const addresses = (await freePorts(3)).map((port) => `/ip4/127.0.0.1/tcp/${port}`)
+  const addresses = (await Promise.all([0, 1, 2].map(freePort))).map((port) => `/ip4/127.0.0.1/tcp/${port}`)
   const runs = new Map<string, Member[]>()
   const start = (name: string, at: number, checkout: string): Member => {
     const before = runs.get(name) ?? []

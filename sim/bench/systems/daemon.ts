@@ -1,7 +1,7 @@
 import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { createServer } from 'node:net'
+import { createServer, type Server as Listener } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expecting } from '../../../node/base/tasks.ts'
@@ -23,14 +23,35 @@ export function versionIn(program: string, args: readonly string[]): string | un
   return /\d+\.\d+\.\d+/.exec(`${stdout}${stderr}`)?.[0]
 }
 
+/** Ports below those that the system picks for outgoing connections and for listeners on port 0. */
+const blocks = { first: 10_100, end: 15_100, size: 50 }
+const ownPorts = reservedPorts()
+
+/** Returns a port that stays free while its server starts or restarts. */
 export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const address = server.address()
-  server.close()
-  await once(server, 'close')
-  if (address === null || typeof address === 'string') throw new Error('there is no free port')
-  return address.port
+  const { done, value } = await ownPorts.next()
+  if (done) throw new Error(`there is no free port from ${blocks.first} to ${blocks.end}`)
+  return value
+}
+
+/** A process reserves a block of ports by listening on the first one until the process ends. */
+async function* reservedPorts(): AsyncGenerator<number> {
+  const count = (blocks.end - blocks.first) / blocks.size
+  for (let turn = 0; turn < count; turn++) {
+    const first = blocks.first + ((process.pid + turn) % count) * blocks.size
+    if ((await listenerAt(first)) === undefined) continue
+    for (let port = first + 1; port < first + blocks.size; port++) {
+      const probe = await listenerAt(port)
+      if (probe === undefined) continue
+      await once(probe.close(), 'close')
+      yield port
+    }
+  }
+}
+
+function listenerAt(port: number): Promise<Listener | undefined> {
+  const listener = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1')
+  return once(listener, 'listening').then(() => listener.unref(), expecting('EADDRINUSE', 'EACCES'))
 }
 
 export async function clusterOf(starting: readonly Promise<Server>[]): Promise<Server> {

@@ -1,9 +1,8 @@
 /** A Kafka Connect worker in distributed mode keeps its settings, offsets and status in three peers. */
-import { once } from 'node:events'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
+import { freePort } from '../../../sim/bench/systems/daemon.ts'
 import { linesOf } from '../../helper/process.ts'
 import { suite } from '../../helper/suite.ts'
 import { clusterOf } from './cluster.ts'
@@ -66,14 +65,6 @@ function workerSettings(bootstrap: string, api: string): string {
     exactly.once.source.support=enabled
     plugin.discovery=service_load
   `
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
 }
 
 test.run()
