@@ -52,6 +52,18 @@ test('the benchmark refuses what it does not know, says what there is, and leave
   assert.is(readFileSync(page, 'utf8'), 'old')
 })
 
+test('the benchmark refuses a delay of syncs that would miss one of the systems', async () => {
+  const { code, stderr } = await run('publish', '--sync-delay', '5').catch((error) => error)
+  assert.is(code, 2)
+  assert.match(stderr, 'cannot slow jetstream')
+})
+
+test('the benchmark names the library that a comparison lacks', async () => {
+  const { code, stderr } = await runWith({ ACTIVEMQ_CLASSPATH: '' }, 'jms').catch((error) => error)
+  assert.is(code, 1)
+  assert.match(stderr, 'grapevine is left out: ActiveMQ (ACTIVEMQ_CLASSPATH)')
+})
+
 test('the benchmark refuses to count copies where nobody gets any', async () => {
   const { code, stderr } = await run('copies', '--peers', '1').catch((error) => error)
   assert.is(code, 2)
