@@ -8,7 +8,7 @@ import type { Headers } from '../types.ts'
 import { buffer, plain } from './bytes.ts'
 import { WireError } from './error.ts'
 import { unpackHeaders } from './pack.ts'
-import { readUtf8 } from './utf8.ts'
+import { checkUtf8, readUtf8 } from './utf8.ts'
 
 export const bodyVersion = 1
 export const hasKey = 1
@@ -86,20 +86,22 @@ export class RecordBatch {
       if (this.#bytes[at] !== 0 || (this.#bytes[at + 1] as number) >= 128) {
         isBare = false
         this.#locate(i)
-        this.#checkTexts(i, at)
+        this.#checkTexts()
       }
       at = this.#area + (this.#ends[i] as number)
     }
     this.#isBare = isBare
   }
 
-  /** Validates the UTF-8 of the key and headers. They are decoded only if they contain a non-ASCII byte. */
-  #checkTexts(index: number, start: number): void {
-    for (let at = start; at < this.#value; at++) {
-      if ((this.#bytes[at] as number) < 128) continue
-      this.key(index)
-      this.headers(index)
-      return
+  /** Validates the UTF-8 of the located record's key and headers. */
+  #checkTexts(): void {
+    if (this.#key >= 0) checkUtf8(this.#text, this.#key, this.#keyEnd)
+    if (this.#headers < 0) return
+    this.#at = this.#headers
+    for (let left = 2 * this.#varint(this.#value); left > 0; left--) {
+      const length = this.#varint(this.#value)
+      checkUtf8(this.#text, this.#at, this.#at + length)
+      this.#at += length
     }
   }
 
@@ -128,7 +130,7 @@ export class RecordBatch {
   headers(index: number, prefix = ''): Headers {
     if (this.#isBareAt(index)) return noHeaders
     this.#locate(index)
-    if (this.#headers < 0) return noHeaders
+    if (this.#headers < 0 || (prefix !== '' && !this.hasHeader(index, [prefix]))) return noHeaders
     if (!this.#hasLastHeaders()) this.#lastHeaders = { start: this.#headers, end: this.#value, byPrefix: new Map() }
     const { byPrefix } = this.#lastHeaders
     let headers = byPrefix.get(prefix)
@@ -138,6 +140,21 @@ export class RecordBatch {
     }
     // Return a copy of the full set, because applications may modify a record's headers.
     return prefix === '' ? { ...headers } : headers
+  }
+
+  /** Whether the name of a header begins with one of these ASCII prefixes. Decodes nothing. */
+  hasHeader(index: number, prefixes: readonly string[]): boolean {
+    if (this.#isBareAt(index)) return false
+    this.#locate(index)
+    if (this.#headers < 0) return false
+    this.#at = this.#headers
+    for (let left = this.#varint(this.#value); left > 0; left--) {
+      const length = this.#varint(this.#value)
+      for (const prefix of prefixes) if (this.#startsWith(prefix, length)) return true
+      this.#at += length
+      this.#skipString()
+    }
+    return false
   }
 
   /** Whether the current record's encoded headers equal the bytes that `#lastHeaders` was decoded from. */
@@ -153,13 +170,14 @@ export class RecordBatch {
     const headers: Record<string, string> = {}
     this.#at = this.#headers
     for (let left = this.#varint(this.#value); left > 0; left--) {
-      if (!this.#startsWith(prefix)) {
-        this.#skipString()
+      const length = this.#varint(this.#value)
+      if (!this.#startsWith(prefix, length)) {
+        this.#at += length
         this.#skipString()
         continue
       }
-      const name = this.#string()
-      const value = this.#string()
+      const name = this.#string(length)
+      const value = this.#string(this.#varint(this.#value))
       // A plain assignment to `__proto__` would set the object's prototype.
       if (name !== '__proto__') headers[name] = value
       else Object.defineProperty(headers, name, { value, enumerable: true, configurable: true, writable: true })
@@ -195,10 +213,7 @@ export class RecordBatch {
     this.#index = -1
     const flags = this.#bytes[this.#at++] as number
     if (flags > (hasKey | hasHeaders)) throw new WireError('a record has flags we do not know')
-    // Most time deltas fit into one byte. That byte exists, because every record has at least two bytes.
-    const first = this.#bytes[this.#at] as number
-    if (first < 128) this.#at++
-    this.#timeDelta = first < 128 ? first : this.#varint(end)
+    this.#timeDelta = this.#varint(end)
     if (this.#timeDelta > limits.timeMsMax) throw new WireError("a record's time is out of bounds")
     this.#key = flags & hasKey ? this.#skipKey(end) : -1
     this.#headers = flags & hasHeaders ? this.#skipHeaders(end) : -1
@@ -229,13 +244,10 @@ export class RecordBatch {
     return start
   }
 
-  #startsWith(prefix: string): boolean {
-    const at = this.#at
-    const length = this.#varint(this.#value)
-    const start = this.#at
-    this.#at = at
+  /** Tests the next `length` bytes. Compares from the end, because most names share their beginning. */
+  #startsWith(prefix: string, length: number): boolean {
     if (length < prefix.length) return false
-    for (let i = 0; i < prefix.length; i++) if (this.#bytes[start + i] !== prefix.charCodeAt(i)) return false
+    for (let i = prefix.length - 1; i >= 0; i--) if (this.#bytes[this.#at + i] !== prefix.charCodeAt(i)) return false
     return true
   }
 
@@ -244,8 +256,7 @@ export class RecordBatch {
     this.#at += length
   }
 
-  #string(): string {
-    const length = this.#varint(this.#value)
+  #string(length: number): string {
     const start = this.#at
     this.#at = start + length
     return readUtf8(this.#text, start, this.#at)
@@ -253,6 +264,7 @@ export class RecordBatch {
 
   /** Reads a varint of up to 7 bytes (49 bits). */
   #varint(end: number): number {
+    if (this.#at < end && (this.#bytes[this.#at] as number) < 128) return this.#bytes[this.#at++] as number
     let value = 0
     for (let scale = 1; scale < 2 ** 49; scale *= 128) {
       if (this.#at >= end) throw new WireError('a record batch ends inside a number')

@@ -53,6 +53,13 @@ export function readUtf8(from: Buffer, start: number, end: number): string {
   }
 }
 
+/** Throws as `readUtf8` does, but creates no string for ASCII. */
+export function checkUtf8(from: Buffer, start: number, end: number): void {
+  let bits = 0
+  for (let at = start; at < end; at++) bits |= from[at] as number
+  if (bits >= 0x80) readUtf8(from, start, end)
+}
+
 function isShortAscii(text: string): boolean {
   if (text.length > shortLength) return false
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) >= 0x80) return false

@@ -8,6 +8,7 @@ import {
   deadLetterHeaders,
   deathsHeader,
   earlierPrefix,
+  ownPrefix,
   type Retained,
   retainedText,
   sendHeaders,
@@ -18,6 +19,9 @@ import type { AttributesOf, SendAttributes } from '../group/delivery/send-attrib
 import { expiryUnder, type Retention } from './retention.ts'
 
 const { notBefore, expires, expiresDead, priority, level, tenant: tenantHeader, dedup, dedupScope } = sendHeaders
+/** A record without any of these headers has no attributes. */
+const attributeHeaders = Object.values(sendHeaders).filter((name) => name !== sendHeaders.rank)
+const noHeaders: Headers = {}
 
 /**
  * A special value of the `notBefore` header. A client in another process sends it to opt out of the queue's default
@@ -66,13 +70,18 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
  * deduplication id are ignored too. A dead letter expires only if it has the `expiresDead` header.
  */
 export function attributesOf(records: RecordBatch, at: number): SendAttributes {
-  return attributesIn(records.headers(at, 'grapevine-'))
+  return attributesIn(headersWithAttributes(records, at))
+}
+
+/** A queue examines each record several times, and most records have only the headers of their protocol. */
+function headersWithAttributes(records: RecordBatch, at: number): Headers {
+  return records.hasHeader(at, attributeHeaders) ? records.headers(at, ownPrefix) : noHeaders
 }
 
 /** Returns a version of `attributesOf` whose expiries follow the present retention period of one queue. */
 export function attributesUnder(retentionOf: () => Retention | undefined): AttributesOf {
   const read: AttributesOf = (records, at, batchTime) => {
-    const headers = records.headers(at, 'grapevine-')
+    const headers = headersWithAttributes(records, at)
     const attributes = attributesIn(headers)
     if (attributes.expires === undefined || batchTime === undefined) return attributes
     const message = { headers, until: attributes.expires, storedAt: batchTime + records.timeDelta(at) }

@@ -167,6 +167,23 @@ test('headers may be read by how their names begin', () => {
   assert.equal(batch.headers(0), headers)
 })
 
+test('a header is found by its name, and never by a value or a shorter name', () => {
+  const headers = { long: 'x-a'.repeat(100), x: '-', y: '' }
+  const batch = openRecords(encodeRecords([{ value: bytesOf('v'), headers }, plainRecord('y')], 0), 2)
+  const found = [['x-'], ['x\x01'], ['z', 'y'], ['lo']].map((prefixes) => batch.hasHeader(0, prefixes))
+  assert.equal(found, [false, false, true, true])
+  assert.not(batch.hasHeader(1, ['y']))
+})
+
+test('the check of a batch finds invalid UTF-8 in a key, a name and a value', () => {
+  for (const letter of 'KNV') {
+    const body = encodeRecords([{ value: bytesOf(''), key: 'K', headers: { a: 'é'.repeat(100), N: 'V' } }], 0)
+    openRecords(body, 1).check()
+    body[body.lastIndexOf(letter.charCodeAt(0))] = 0xff
+    assert.throws(() => openRecords(body, 1).check(), /not UTF-8/)
+  }
+})
+
 test('a header named __proto__ is a header', () => {
   const headers = JSON.parse('{"__proto__":"x","constructor":"y"}')
   const read = openRecords(encodeRecords([{ value: bytesOf(''), headers, time: 0 }], 0), 1).headers(0)
