@@ -17,6 +17,12 @@ export function setBounded<K, V>(map: Map<K, V>, key: K, value: V, max: number):
   if (map.size > max) map.delete(map.keys().next().value as K)
 }
 
+/**
+ * A full cache shrinks to this share of its limit in one pass. A new iterator of a `Map` steps over all entries that
+ * were deleted at its front, so evicting one entry at a time is slow.
+ */
+export const keptShare = 31 / 32
+
 /** Like `setBounded`, but moves a known key to the end, so the least recently set key is evicted. */
 export function setRecent<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
   map.delete(key)

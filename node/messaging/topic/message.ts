@@ -5,6 +5,7 @@ import type { FeedId, Headers, Message, PeerId, PlainMessage, TopicName } from '
 import { expandBody } from '../../base/wire/compress.ts'
 import { unlessMalformed } from '../../base/wire/error.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
+import { keptShare } from '../../base/wire/maps.ts'
 import { openRecords, type RecordBatch } from '../../base/wire/record.ts'
 import type { Codec } from './codec.ts'
 import { withoutCopyHeader } from './compaction-copy.ts'
@@ -159,8 +160,9 @@ export function forgetOpened(topic: TopicName): void {
 function remember(batch: Batch, records: RecordBatch): void {
   opened.set(batch, records)
   openedBytes += openedSize(batch)
+  if (openedBytes <= limits.openedBytesMax) return
   for (const oldest of opened.keys()) {
-    if (openedBytes <= limits.openedBytesMax) return
+    if (openedBytes <= keptShare * limits.openedBytesMax) return
     opened.delete(oldest)
     openedBytes -= openedSize(oldest)
   }

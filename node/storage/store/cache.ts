@@ -1,6 +1,7 @@
 /** An LRU cache of recently stored or read batches, shared by all logs. */
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Batch } from '../../base/wire/head.ts'
+import { keptShare } from '../../base/wire/maps.ts'
 
 /** Estimated memory overhead of an entry: the head's parsed fields, its hashes and the map entry. */
 const entryBytes = 1_000
@@ -43,8 +44,10 @@ export class BatchCache {
     const held = withoutSharedBuffer(batch)
     if (sizeOf(held) > this.#bytesMax) return
     this.#recent.add(key, held)
-    while (this.#recent.bytes + this.#older.bytes > this.#bytesMax)
-      if (!this.#older.evictOldest()) this.#recent.evictOldest()
+    if (this.#recent.bytes + this.#older.bytes <= this.#bytesMax) return
+    const kept = Math.max(keptShare * this.#bytesMax, sizeOf(held))
+    this.#older.shrinkTo(kept - this.#recent.bytes)
+    this.#recent.shrinkTo(kept)
   }
 
   delete(key: string): void {
@@ -74,9 +77,11 @@ class Generation {
     return batch
   }
 
-  evictOldest(): boolean {
-    for (const oldest of this.#batches.keys()) return this.take(oldest) !== undefined
-    return false
+  shrinkTo(bytes: number): void {
+    for (const oldest of this.#batches.keys()) {
+      if (this.bytes <= bytes) return
+      this.take(oldest)
+    }
   }
 }
 
