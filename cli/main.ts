@@ -17,6 +17,8 @@ if (major < 22 || (major === 22 && minor < 18)) {
     setFlagsFromString('--invocation-count-for-maglev=50')
     setFlagsFromString('--minimum-invocations-after-ic-update=50')
     setFlagsFromString('--invocation-count-for-turbofan=30000')
+    // Each sync occupies a thread of Node's pool. With the default of four, many queues wait in line for a slow disk.
+    process.env.UV_THREADPOOL_SIZE ??= '32'
   }
   start().catch((error: unknown) => {
     console.error(error)
