@@ -42,7 +42,7 @@ export const groupLimits = {
   groupHandOverBeats: 2,
   groupHandOverPauseBeats: 10,
   /**
-   * In a queue with strict priorities, the only member waits this long after getting a slot for the remaining slots.
+   * In a queue with a strict order, the only member waits this long after getting a slot for the remaining slots.
    * The time covers a claim on a free slot.
    */
   groupGatherBeats: 3,

@@ -1,4 +1,4 @@
-/** The order of a queue with strict priorities, while its only consumer takes over from other peers. */
+/** The order of a classic queue, while its only consumer or its sender moves to another peer. */
 import * as assert from 'uvu/assert'
 import type { QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
@@ -7,14 +7,16 @@ import { suite } from '../../helper/suite.ts'
 const test = suite('queue')
 
 const values = Array.from({ length: 100 }, (_, i) => i)
-const jobs = (peer: SimulatedPeer) => peer.queue<number>('jobs', { strictPriority: true, visibilityMs: 300_000 })
+const jobs = (peer: SimulatedPeer, setting = 'strictPriority') =>
+  peer.queue<number>('jobs', { [setting]: true, visibilityMs: 300_000 })
 
 /** Starts a consumer that acknowledges nothing. */
-function consume(peer: SimulatedPeer): { records: QueueRecord<number>[]; stop(): void } {
+function consume(peer: SimulatedPeer, setting?: string): { records: QueueRecord<number>[]; stop(): void } {
   const records: QueueRecord<number>[] = []
   const stopping = new AbortController()
   peer.run(async () => {
-    for await (const record of jobs(peer).consume({ concurrency: 100, signal: stopping.signal })) records.push(record)
+    for await (const record of jobs(peer, setting).consume({ concurrency: 100, signal: stopping.signal }))
+      records.push(record)
   })
   return { records, stop: () => stopping.abort() }
 }
@@ -49,24 +51,26 @@ test('a consumer does not wait for ever for a slot with a message in flight', ()
 
 const valuesOf = (records: QueueRecord<number>[]) => records.map(({ value }) => value)
 
-for (const apartMs of [1_500, 2_500, 3_500, 4_500])
-  test(`a consumer keeps the order when it moves off two peers that die ${apartMs} ms apart`, () =>
-    simulate({ peers: 3 }, async (world) => {
-      const [a, b, c] = world.peers
-      const first = consume(a)
-      // Heartbeats go on while a message is in flight, and counting makes the other peers follow them.
-      await jobs(a).send(-1)
-      await Promise.all([jobs(b).stats(), jobs(c).stats(), world.sleep(3_000)])
-      await first.records[0].ack()
-      await a.crash()
-      consume(b)
-      await c.topic<number>('jobs').publishMany(values.map((value) => ({ value })))
-      await world.sleep(apartMs)
-      await b.crash()
-      const { records } = consume(c)
-      await world.until(() => records.length === values.length)
-      assert.equal(valuesOf(records), values)
-    }))
+// JMS queues have both settings, and plain AMQP queues only `keepPlace`.
+for (const setting of ['strictPriority', 'keepPlace'])
+  for (const apartMs of [1_500, 2_500, 3_500, 4_500])
+    test(`${setting}: a consumer keeps the order after two peers that die ${apartMs} ms apart`, () =>
+      simulate({ peers: 3 }, async (world) => {
+        const [a, b, c] = world.peers
+        const first = consume(a, setting)
+        // Heartbeats go on while a message is in flight, and counting makes the other peers follow them.
+        await jobs(a, setting).send(-1)
+        await Promise.all([jobs(b, setting).stats(), jobs(c, setting).stats(), world.sleep(3_000)])
+        await first.records[0].ack()
+        await a.crash()
+        consume(b, setting)
+        await c.topic<number>('jobs').publishMany(values.map((value) => ({ value })))
+        await world.sleep(apartMs)
+        await b.crash()
+        const { records } = consume(c, setting)
+        await world.until(() => records.length === values.length)
+        assert.equal(valuesOf(records), values)
+      }))
 
 test('a sender that moves off a dead peer does not overtake what only a third peer has', () =>
   simulate({ peers: 3 }, async (world) => {

@@ -176,8 +176,7 @@ export class Opener {
       },
       isCutOff: () => settings.keepInFlight === true && !settings.quorum && controlLog.isCutOff,
       awaitsUrgent: () =>
-        settings.strictPriority === true &&
-        (this.#core.opened?.reader.isCatchingUp === true || roster.isGathering(clock.now())),
+        this.#needsAllSlots && (this.#core.opened?.reader.isCatchingUp === true || roster.isGathering(clock.now())),
       defersToOthers: () => {
         if (sharing.overdue === undefined || !this.#core.isHeard) return false
         queueMicrotask(() => this.#core.consumers.onOffer())
@@ -189,6 +188,13 @@ export class Opener {
       onServed: () => sharing.onServed(),
       onRefused: () => sharing.announceReturned(),
     })
+  }
+
+  /** Whether delivery waits until new slots have arrived and are read, because they may have earlier records. */
+  get #needsAllSlots(): boolean {
+    const { options, roster, clock } = this.#core
+    const { strictPriority = false, keepPlace = false } = options.settings
+    return strictPriority || (keepPlace && roster.isInheriting(clock.now()))
   }
 
   #readerOptions(parts: Pick<ReaderOptions, 'log' | 'duplicates' | 'attributesOf'>): ReaderOptions {
@@ -226,7 +232,7 @@ export class Opener {
         if (hasOurs) this.#core.opened?.dispatcher.onAdded()
       },
       onCaughtUp: () => {
-        if (settings.strictPriority) this.#core.opened?.dispatcher.serve()
+        if (this.#needsAllSlots) this.#core.opened?.dispatcher.serve()
       },
       onExpiring: (author) => this.#core.member.queue.onExpiring(author),
       onGrouped: () => {

@@ -78,6 +78,7 @@ export class Roster {
    */
   readonly #slotCount: number
   #consumers = 1
+  #grantedAt = Number.NEGATIVE_INFINITY
   #gathersUntil = Number.NEGATIVE_INFINITY
   #entered = { at: Number.NEGATIVE_INFINITY, beat: 0 }
   #active: readonly PeerId[] = []
@@ -213,21 +214,33 @@ export class Roster {
 
   /** Call this when this member is granted a slot. */
   onGranted(now: number): void {
+    this.#grantedAt = now
     // If another member seems active but is dead, its share of the slots follows when its lease has ended.
     const leaseMs = this.#liveness.active(now).length > 0 ? this.#options.settings.leaseMs : 0
     this.#gathersUntil = now + leaseMs + limits.groupGatherBeats * this.#beatMs
   }
 
-  /**
-   * Whether this member was just granted some slots, and expects the others soon. A member that has shown no sign of
-   * life since we entered does not count as a rival, because our consumer may have come from that member's dead peer.
-   */
+  /** Whether this member was just granted some slots, and expects the others soon. */
   isGathering(now: number): boolean {
+    return this.#isSoleHeir(now) && this.terms().some((_, slot) => !this.isHeld(slot))
+  }
+
+  /** Whether this member is taking over alone from a member that has recently died. */
+  isInheriting(now: number): boolean {
+    return this.#isSoleHeir(now) && this.#liveness.silentMembers(now, 3 * this.#options.settings.leaseMs).length > 0
+  }
+
+  /**
+   * Whether this member was just granted slots, and has no rival. A member that has shown no sign of life since we
+   * entered is no rival, because our consumer may have come from that member's dead peer.
+   */
+  #isSoleHeir(now: number): boolean {
     if (this.#isLeaving || now >= this.#gathersUntil) return false
     const { at, beat } = this.#entered
-    const isRival = (peer: PeerId) =>
-      this.#acks.hasAcked(peer, beat) || now - this.silentFor(peer, now) > at + this.#beatMs
-    return !this.#liveness.active(now).some(isRival) && this.terms().some((_, slot) => !this.isHeld(slot))
+    // A heartbeat that arrived soon after we entered may be an old one, which our peer was still fetching.
+    const freshMs = now - Math.min(this.#grantedAt, at + this.#options.settings.leaseMs)
+    const isRival = (peer: PeerId) => this.#acks.hasAcked(peer, beat) || this.silentFor(peer, now) <= freshMs
+    return !this.#liveness.active(now).some(isRival)
   }
 
   claimantOf(slot: number): PeerId | undefined {
