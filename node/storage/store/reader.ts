@@ -1,7 +1,9 @@
 /** Reads a log's batches from the cache or the disk. Never returns a batch that fails its checksum. */
 import { GrapevineError } from '../../base/errors.ts'
 import type { FeedId } from '../../base/types.ts'
+import { plain } from '../../base/wire/bytes.ts'
 import { type Batch, headSigned, type SignedHead } from '../../base/wire/head.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { frameHeaderBytes, isIntact, parseHead, readFrameHeader } from './frame.ts'
 import type { LogIndex } from './log-index.ts'
 import type { LogParts } from './log-parts.ts'
@@ -13,14 +15,17 @@ const wholeBytesMax = 64 * 1024
 const forgottenMax = 100
 const aheadBytesMax = 512 * 1024
 const aheadFramesMax = 64
+const readersMax = 16
 
 export class BatchReader {
   readonly #parts: LogParts
   readonly #logIndex: LogIndex
   readonly #repairs: Pick<LogRepair, 'markDamaged'>
   readonly #cachePrefix: string
-  /** The row after the last row that was read from the disk. */
-  #nextRow = -1
+  /** The rows after the latest reads from the disk. A queue reads its log at several places at once. */
+  #nextRows: number[] | undefined
+  /** The running reads by offset, which the consumers of one batch share. */
+  #reading: Map<number, Promise<Batch | undefined>> | undefined
   #closed = false
 
   constructor(parts: LogParts, logIndex: LogIndex, repairs: Pick<LogRepair, 'markDamaged'>) {
@@ -35,11 +40,17 @@ export class BatchReader {
   }
 
   async batch(row: number): Promise<Batch | undefined> {
-    const { cache } = this.#parts
     const firstOffset = this.#logIndex.rows.firstOffset(row)
-    const cached = cache.get(this.#cacheKey(firstOffset))
+    const cached = this.#parts.cache.get(this.#cacheKey(firstOffset))
     if (cached !== undefined) return cached
-    const isInOrder = row === this.#nextRow
+    this.#reading ??= new Map()
+    const forget = () => this.#reading?.delete(firstOffset)
+    return getOrAdd(this.#reading, firstOffset, () => this.#load(row, firstOffset).finally(forget))
+  }
+
+  async #load(row: number, firstOffset: number): Promise<Batch | undefined> {
+    const { cache } = this.#parts
+    const isInOrder = this.#nextRows?.includes(row)
     if (isInOrder) {
       const first = await this.#readAhead(row)
       if (first !== undefined || !this.#logIndex.hasBatchAt(firstOffset)) return first
@@ -48,7 +59,7 @@ export class BatchReader {
     for (let tries = 0; tries < 2; tries++) {
       // Look the row up again after an earlier read, because thinning may have moved the frame.
       const at = tries === 0 && !isInOrder ? row : this.#logIndex.rows.find(firstOffset)
-      this.#nextRow = at + 1
+      this.#onRead(at, 1)
       const { position, length } = this.#logIndex.rows.get(at)
       const batch = this.#parse(await this.#readAt(this.#logIndex.segment(at).path, position, length), firstOffset)
       if (batch !== undefined) {
@@ -75,17 +86,26 @@ export class BatchReader {
       const frame = rows.get(at)
       const isNext = frame.position === end && this.#logIndex.segment(at) === segment
       if (!isNext || end + frame.length - first.position > aheadBytesMax) break
+      if (this.#parts.cache.get(this.#cacheKey(frame.firstOffset)) !== undefined) break
       frames.push(frame)
       end += frame.length
     }
-    this.#nextRow = row + frames.length
+    this.#onRead(row, frames.length)
     const bytes = await this.#readAt(segment.path, first.position, end - first.position)
     return frames.map(({ position, length, firstOffset }) => {
       const from = position - first.position
-      const batch = this.#parse(bytes.slice(from, from + length), firstOffset)
+      const batch = this.#parse(
+        frames.length === 1 ? bytes : new Uint8Array(bytes.subarray(from, from + length)),
+        firstOffset,
+      )
       if (batch !== undefined) this.keep(firstOffset, batch)
       return batch
     })[0]
+  }
+
+  #onRead(row: number, count: number): void {
+    const others = this.#nextRows?.filter((next) => next !== row) ?? []
+    this.#nextRows = [row + count, ...others.slice(0, readersMax - 1)]
   }
 
   async head(row: number, feed: FeedId, seq: number): Promise<SignedHead | undefined> {
@@ -120,7 +140,7 @@ export class BatchReader {
 
   async #readAt(path: string, position: number, length: number): Promise<Uint8Array> {
     if (this.#closed) throw new GrapevineError('PeerClosed', 'This log is closed.', {})
-    const bytes = new Uint8Array(length)
+    const bytes = plain(Buffer.allocUnsafeSlow(length))
     try {
       return bytes.subarray(0, await this.#parts.files.use(path, (file) => file.read(bytes, position)))
     } catch (error) {
