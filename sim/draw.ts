@@ -85,7 +85,15 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
           : drawSegments(new Rng(`${seed}/segments`))
   const plan: Plan = { seed, peers, quality, ...strain, workload, timeline, safetyMs, livenessMs, blackout }
   if (damage === 'survivable') plan.damage = damage
+  const journal = isFirstDraw ? undefined : drawJournal(new Rng(`${seed}/journal`))
+  if (journal) plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, ...journal } }
   return wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)
+}
+
+/** Makes half of the runs use the journal, which a peer otherwise does only with many busy logs. */
+function drawJournal(random: Rng): Strain['bounds'] {
+  if (random.chance(0.5)) return undefined
+  return { directSyncsMax: random.pick([0, 0, 1]), journalBytesMax: random.pick([8, 64, 4_096]) * KiB }
 }
 
 /** Randomly lowers the limits of consumer groups, because a one-minute run would never reach the real limits. */

@@ -58,6 +58,8 @@ export interface WriteOptions {
    * `sync`, `close` or synced write. A synced write with an empty list of pieces is enough for that.
    */
   isSynced?: boolean
+  /** Marks an unsynced write that the journal makes durable. It needs no preallocation, and does not yield. */
+  isJournaled?: boolean
 }
 
 /** An open file. Failed calls reject with Node's error codes, such as `ENOSPC` and `EIO`. */

@@ -1,5 +1,6 @@
-/** Reads the segment files of the simulated disks as they change, and records every copy of a batch in the history. */
-import { frames } from '../../node/streams.ts'
+/** Reads the segments and journals of the simulated disks as they change, and records every copy of a batch. */
+import { basename } from 'node:path'
+import { decodeEntries, frames } from '../../node/streams.ts'
 import type { History } from '../history.ts'
 import type { SimDisk } from '../world/disk.ts'
 import type { FileContent } from '../world/file-content.ts'
@@ -23,6 +24,10 @@ export interface Extent {
 
 export function topicOf(path: string): string {
   return (path.split('/')[1] ?? '').replace(/=(.)/g, (_, letter) => (letter === '0' ? '$' : letter.toUpperCase()))
+}
+
+function isJournal(path: string): boolean {
+  return /^journal\/[\da-f]{16}$/.test(path)
 }
 
 /** Watches the disk of one peer. */
@@ -70,10 +75,20 @@ export class DiskWatcher {
     return found?.map(({ copy }) => copy) ?? []
   }
 
+  /** Whether the next start overwrites this byte of a segment with the journal's copy. */
+  isJournaled(path: string, at: number): boolean {
+    return (this.#disk?.paths() ?? [])
+      .filter(isJournal)
+      .flatMap((file) => decodeEntries(basename(file), Buffer.from(this.#disk?.contentOf(file)?.slice() ?? [])).entries)
+      .some((entry) => entry.path === path && at >= entry.position && at < entry.position + entry.data.length)
+  }
+
   /** Records the damage since the last survey, to one file or to the whole disk. Returns the damaged topics. */
   onDamage(path?: string): string[] {
     const { disks, partitions, now } = this.#history
-    const topics = new Set((path === undefined ? [...this.#files.keys()] : [path]).map(topicOf))
+    const topics = new Set(
+      (path === undefined ? [...this.#files.keys()].filter((each) => !isJournal(each)) : [path]).map(topicOf),
+    )
     const gone = this.survey()
     for (const copy of gone) disks.destroy(copy, now)
     for (const [topic, partition] of partitions)
@@ -91,7 +106,7 @@ export class DiskWatcher {
   }
 
   #scan(path: string): Copy[] {
-    if (!path.endsWith('.seg')) return []
+    if (!path.endsWith('.seg') && !isJournal(path)) return []
     const { now } = this.#history
     const content = this.#disk?.contentOf(path)
     const known = this.#files.get(path) ?? []

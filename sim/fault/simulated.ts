@@ -137,8 +137,8 @@ export class SimulatedPeers implements SimulatedTarget {
         const path = random.pick(paths)
         const isIndex = path.endsWith('.idx')
         const at = disk.flipBit(path, undefined, (from) => isIndex || atlas.permits(name, { path, from, to: from + 1 }))
-        // A peer rebuilds a damaged index, so it is not expected to report the damage.
-        if (at === undefined || isIndex) return
+        // A peer rebuilds a damaged index, and replays its journal, so neither may lose or report anything.
+        if (at === undefined || isIndex || watcher.isJournaled(path, at.position)) return
         history.note(name, 'lost', `a bit of ${path} at ${at.position}`, {
           file: path,
           ...at,

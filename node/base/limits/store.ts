@@ -1,5 +1,5 @@
 /** Limits for the storage of topics, on disk and in memory. */
-import { MiB, second } from './units.ts'
+import { KiB, MiB, second } from './units.ts'
 
 export const storeLimits = {
   /** The maximum size of a segment file. Retention removes whole segments, and recovery reads one segment at a time. */
@@ -46,6 +46,13 @@ export const storeLimits = {
    * It must be less than `gatherMsMax`.
    */
   commitLingerMs: 30,
+  /** This many logs sync their own segments at a time. Further logs share the journal's sync. */
+  directSyncsMax: 8,
+  /** A larger append syncs its own segment, because writing it twice costs more than a sync (guess). */
+  journalEntryBytesMax: 128 * KiB,
+  /** A checkpoint begins when the journal's file has this size or this age. A replay reads a whole file (guess). */
+  journalBytesMax: 32 * MiB,
+  journalCheckpointMs: 5 * second,
   /** As long as the disk completes writes within this time, small writes are made on the main thread. */
   diskQuickMs: 1,
   /**

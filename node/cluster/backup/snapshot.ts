@@ -4,7 +4,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
-import { originalPathOf } from '../../storage/store/folder.ts'
+import { formatWithoutJournal, originalPathOf } from '../../storage/store/folder.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import type { Store } from '../../storage/store/store.ts'
 import { type ArchiveEntry, entryOf, type Origin, writeArchive } from './archive.ts'
@@ -55,8 +55,9 @@ async function* smallFiles(disk: Disk): AsyncGenerator<ArchiveEntry> {
   for (const path of ['format', 'key', ...(hasMeshHash ? ['state/mesh-hash'] : [])]) {
     const file = await disk.open(path)
     try {
-      const bytes = new Uint8Array(await file.size())
-      yield entryOf(path, bytes.subarray(0, await file.read(bytes, 0)))
+      const bytes = Buffer.alloc(await file.size())
+      const content = bytes.subarray(0, await file.read(bytes, 0))
+      yield entryOf(path, path === 'format' ? Buffer.from(formatWithoutJournal(content.toString())) : content)
     } finally {
       await file.close()
     }

@@ -66,10 +66,11 @@ export class Metrics implements Meter {
       truncate: (size) => file.truncate(size),
       sync: () => file.sync(),
       close: () => file.close(),
-      write: async (pieces, position, options) => {
+      write: (pieces, position, options) => {
+        // The journal's own write is measured instead.
+        if (options?.isJournaled) return file.write(pieces, position, options)
         const end = this.#timing(this.#write)
-        await file.write(pieces, position, options)
-        end()
+        return file.write(pieces, position, options).then(end)
       },
     }
   }

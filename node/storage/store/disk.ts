@@ -3,7 +3,7 @@
  * See docs/architecture/store.md, "Writing and syncing".
  */
 import { constants, writevSync } from 'node:fs'
-import { type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises'
+import { type FileHandle, mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
@@ -88,7 +88,11 @@ export async function makeFolder(path: string, root?: string): Promise<void> {
   const above = dirname(path)
   if (above !== path) await makeFolder(above, root)
   await mkdir(path).catch(expecting('EEXIST'))
-  await syncFolder(above)
+  await syncFolder(above).catch(async (error) => {
+    // The next attempt would find the directory, and would not sync it.
+    await rmdir(path).catch(expecting(isSystemError))
+    throw error
+  })
 }
 
 export async function syncFolder(path: string): Promise<void> {
@@ -156,9 +160,17 @@ class UnsyncedWriter {
     return this.#writes > this.#syncedWrites
   }
 
+  /** Returns undefined if the second handle is open already. */
+  open(): Promise<void> | undefined {
+    if (this.#handle !== undefined) return undefined
+    return open(this.#path, constants.O_RDWR).then((handle) => {
+      this.#handle = handle
+    })
+  }
+
   /** Resolves with the number of bytes written, or undefined if the second handle cannot be opened. */
   async write(pieces: readonly Uint8Array[], position: number): Promise<number | undefined> {
-    this.#handle ??= await open(this.#path, constants.O_RDWR).catch(expecting(isSystemError))
+    if (this.#handle === undefined) await this.open()?.catch(expecting(isSystemError))
     const handle = this.#handle
     if (handle === undefined) return undefined
     const isSmall = bytesOf(pieces) <= inlineBytesMax
@@ -174,7 +186,7 @@ class UnsyncedWriter {
     if (this.#handle === undefined || writes === this.#syncedWrites) return
     // The sync runs on a worker thread, so that the main thread can keep delivering records.
     await this.#handle.datasync()
-    this.#syncedWrites = writes
+    this.#syncedWrites = Math.max(this.#syncedWrites, writes)
   }
 
   async close(): Promise<void> {
@@ -231,12 +243,14 @@ class SystemFile implements DiskFile {
     return done
   }
 
-  async write(pieces: readonly Uint8Array[], position: number, { isSynced = true }: WriteOptions = {}): Promise<void> {
+  async write(pieces: readonly Uint8Array[], position: number, options: WriteOptions = {}): Promise<void> {
+    const { isSynced = true, isJournaled = false } = options
+    if (isJournaled) await this.#unsynced.open()
     const end = position + bytesOf(pieces)
     const growing = this.#preallocation
     // Wait for the preallocation in progress, because its zeros could overwrite the new data.
     if (growing?.allocating !== undefined && end > growing.allocatedEnd) await growing.allocating
-    let rest = joinSmall(pieces)
+    let rest = pieces.length > 1 ? joinSmall(pieces) : pieces
     let at = position
     try {
       while (at < end) {
@@ -247,10 +261,11 @@ class SystemFile implements DiskFile {
     } finally {
       if (growing !== undefined) growing.allocatedEnd = Math.max(growing.allocatedEnd, at)
     }
-    await this.finishWrite(isSynced)
-    if (growing === undefined) return
+    if (!isJournaled) await this.finishWrite(isSynced)
+    // An empty write only syncs. It can run beside an append, whose data the zeros would overwrite.
+    if (growing === undefined || end === position) return
     growing.end = Math.max(growing.end, end)
-    growing.allocating ??= this.#preallocate(growing, end - position)
+    if (!isJournaled) growing.allocating ??= this.#preallocate(growing, end - position)
   }
 
   protected async put(pieces: readonly Uint8Array[], position: number, isSynced: boolean): Promise<number> {
@@ -307,6 +322,7 @@ class SystemFile implements DiskFile {
 class DelayedSyncFile extends SystemFile {
   readonly #policy: SyncPolicy
   #syncing: Timer | undefined
+  #lateSync: Promise<void> | undefined
   #failed: unknown
 
   constructor(parts: SystemFileParts, policy: SyncPolicy) {
@@ -331,11 +347,17 @@ class DelayedSyncFile extends SystemFile {
     return this.#policy.turn()
   }
 
+  override async sync(): Promise<void> {
+    await this.#lateSync
+    if (this.#failed !== undefined) throw this.#failed
+    await super.sync()
+  }
+
   override async close(): Promise<void> {
     const isSynced = this.#syncing === undefined
     this.#syncing?.cancel()
     try {
-      if (!isSynced) await this.sync()
+      if (!isSynced) await super.sync()
     } finally {
       await super.close()
     }
@@ -343,7 +365,7 @@ class DelayedSyncFile extends SystemFile {
 
   #syncLate(): void {
     this.#syncing = undefined
-    this.sync().catch((error: unknown) => {
+    this.#lateSync = this.sync().catch((error: unknown) => {
       this.#failed = error
     })
   }
@@ -380,7 +402,7 @@ function joinSmall(pieces: readonly Uint8Array[]): Uint8Array[] {
   return joined
 }
 
-function skipBytes(pieces: Uint8Array[], bytes: number): Uint8Array[] {
+function skipBytes(pieces: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let skip = bytes
   const from = pieces.findIndex((piece) => {
     if (skip < piece.length) return true

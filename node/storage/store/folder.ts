@@ -1,13 +1,13 @@
 /** The layout of a data directory. See docs/architecture/store.md, "Files on disk". */
 import { createHash } from 'node:crypto'
+import { Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 
 const formatPath = 'format'
-/** A directory keeps format 1, which every release opens, until it has data that the releases before 0.3.0 misread. */
-const formatVersion = 2
+const formatVersion = 3
 const topicsFolder = 'topics'
 const nameFile = 'name'
 const nameBytesMax = 240
@@ -15,7 +15,7 @@ const nameBytesMax = 240
  * Entries that do not stop a directory from counting as new: files that a running peer wrote after the directory was
  * emptied, and entries that are usual in the root of a volume.
  */
-const harmless = /^(state|topics|peer\.json|lost\+found|\..*)$/
+const harmless = /^(state|topics|journal|peer\.json|lost\+found|\..*)$/
 const own = /^(format|key|token|mesh)$/
 const keyBytes = 32
 
@@ -50,13 +50,52 @@ export async function checkFolder(disk: Disk, folder: string): Promise<'ours' | 
 }
 
 export async function markFolder(disk: Disk): Promise<void> {
-  await writeText(disk, formatPath, 'grapevine 1\n')
+  await writeText(disk, formatPath, formatText(1))
 }
 
-/** Makes earlier releases refuse the directory. The text keeps its length, so the write needs no free space. */
-export async function raiseFormat(disk: Disk): Promise<void> {
-  const text = `grapevine ${formatVersion}\n`
-  if ((await readText(disk, formatPath)) !== text) await writeText(disk, formatPath, text)
+/** Returns the text of the file `format` for a copy of the directory that has no journal. */
+export function formatWithoutJournal(text: string): string {
+  return text === formatText(3) ? formatText(1) : text
+}
+
+function formatText(format: number): string {
+  return `grapevine ${format}\n`
+}
+
+/**
+ * Makes the releases before 0.3.0 refuse a directory that they would misread. They open only format 1. Format 2 is
+ * permanent. Format 3 is format 1 with a journal, and ends with that journal.
+ */
+export class FolderFormat {
+  readonly #disk: Disk
+  readonly #changes = new Serial()
+  #text: string | undefined
+
+  constructor(disk: Disk) {
+    this.#disk = disk
+  }
+
+  raise(): Promise<void> {
+    return this.#change([1, 3], 2)
+  }
+
+  beforeJournal(): Promise<void> {
+    return this.#change([1], 3)
+  }
+
+  afterJournal(): Promise<void> {
+    return this.#change([3], 1)
+  }
+
+  /** The text keeps its length, so the write needs no free space. */
+  #change(from: readonly number[], to: number): Promise<void> {
+    return this.#changes.run(async () => {
+      this.#text ??= await readText(this.#disk, formatPath)
+      if (!from.map(formatText).includes(this.#text)) return
+      await writeText(this.#disk, formatPath, formatText(to))
+      this.#text = formatText(to)
+    })
+  }
 }
 
 async function hasKey(disk: Disk): Promise<boolean> {

@@ -18,6 +18,8 @@ export const frameHeaderBytes = 24
 const batchMagic = 0x46565247 // 'GRVF'
 const skipMagic = 0x56565247 // 'GRVV'
 const padByte = 0xa5
+/** A disk writes a sector of this size atomically. */
+const sectorBytes = 512
 
 export const batchMagicBytes = Uint8Array.of(0x47, 0x52, 0x56, 0x46)
 
@@ -117,6 +119,15 @@ export function readFrameHeader(bytes: Uint8Array): FrameHeader | undefined {
 
 export function isIntact(frame: Uint8Array, header: FrameHeader): boolean {
   return frame.length === header.length && crc32(frame.subarray(8)) === header.crc
+}
+
+/** Whether `bytes`, which begin at `position` of their file, have only zeros in one of the sectors that they touch. */
+export function hasEmptySector(bytes: Uint8Array, position: number): boolean {
+  for (let at = 0, end = 0; at < bytes.length; at = end) {
+    end = at + sectorBytes - ((position + at) % sectorBytes)
+    if (bytes.subarray(at, end).every((byte) => byte === 0)) return true
+  }
+  return false
 }
 
 export function parseHead(bytes: Uint8Array): SignedHead | undefined {

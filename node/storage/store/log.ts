@@ -481,11 +481,13 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
 
   async write(batches: readonly Batch[], isSynced: boolean): Promise<void> {
     const starts = this.#newStarts(batches)
-    await this.#feedState.setStarts(starts).catch((error) => {
-      throw storageError(error, 'state')
-    })
+    if (starts.size > 0)
+      await this.#feedState.setStarts(starts).catch((error) => {
+        throw storageError(error, 'state')
+      })
     const checksum = this.#parts.disk.isMemory !== true
-    const headers = new Uint8Array(batches.length * frameHeaderBytes)
+    // A disk in memory keeps the pieces, and would keep Node's whole buffer pool with them.
+    const headers = (checksum ? Buffer.allocUnsafe : Buffer.alloc)(batches.length * frameHeaderBytes)
     const pieces: Uint8Array[] = []
     let offset = this.endOffset
     for (const [i, batch] of batches.entries()) {

@@ -12,7 +12,7 @@ import { saveDamaged, writeSkipFrame } from './damage.ts'
 import type { FeedIndex } from './feed-index.ts'
 import type { FeedStart } from './feed-state.ts'
 import { indexPathOf, segmentPath, segmentsOf } from './folder.ts'
-import { fileHeader, fileHeaderBytes, frameHeaderBytes, parseHead, readFrameHeader } from './frame.ts'
+import { fileHeader, fileHeaderBytes, frameHeaderBytes, hasEmptySector, parseHead, readFrameHeader } from './frame.ts'
 import type { IndexEntry, LogIndex } from './log-index.ts'
 import type { LogParts } from './log-parts.ts'
 import { type Accept, scanSegment } from './scan.ts'
@@ -25,8 +25,6 @@ import type { DamageFound } from './topic-log.ts'
 const jumpMax = 2 ** 20
 /** Segments are opened in parallel, because opening a segment takes longer than reading its index. */
 const segmentsAtOnce = 8
-/** A disk writes a sector of this size atomically. */
-const sectorBytes = 512
 
 interface Recovery extends LogParts {
   logIndex: LogIndex
@@ -270,7 +268,7 @@ async function isUnsyncedWrite(scan: SegmentScan, bad: BadRange): Promise<boolea
 async function isInTornWrite(scan: SegmentScan, { offset, position, length }: BadRange): Promise<boolean> {
   const { file, segment, nextSegmentOffset, syncedTo = 0 } = scan
   const isInTail = nextSegmentOffset === undefined && offset >= syncedTo && position > 0
-  return isInTail && segment.bytes - position <= limits.commitBytesMax && hasEmptySector(file, position, length)
+  return isInTail && segment.bytes - position <= limits.commitBytesMax && looksUnfinished(file, position, length)
 }
 
 /**
@@ -283,17 +281,13 @@ async function isWholeFrame(file: DiskFile, { position, length }: BadRange): Pro
   await file.read(start, position)
   const frameLength = readFrameHeader(start)?.length ?? Math.min(length, limits.commitBytesMax)
   if (frameLength > length) return false
-  return !(await hasEmptySector(file, position, frameLength))
+  return !(await looksUnfinished(file, position, frameLength))
 }
 
-async function hasEmptySector(file: DiskFile, position: number, length: number): Promise<boolean> {
+async function looksUnfinished(file: DiskFile, position: number, length: number): Promise<boolean> {
   const bytes = Buffer.alloc(length)
   await file.read(bytes, position)
-  for (let at = 0, end = 0; at < length; at = end) {
-    end = at + sectorBytes - ((position + at) % sectorBytes)
-    if (bytes.subarray(at, end).every((byte) => byte === 0)) return true
-  }
-  return false
+  return hasEmptySector(bytes, position)
 }
 
 async function skipRegion({ logIndex, files }: Recovery, region: DamagedRegion): Promise<void> {

@@ -2,8 +2,8 @@
  * The entry point of the `store` module, which owns the data directory: one log of signed batches for each topic, and
  * the state database. Each operation passes through these components:
  *
- *     open     checkFolder → openState (takes the lock) → SegmentLog → recover → scrub (in the background)
- *     append   GroupCommit → LogTail → Disk → LogIndex
+ *     open     checkFolder → openState (takes the lock) → Journal → SegmentLog → recover → scrub (in the background)
+ *     append   GroupCommit → LogTail → Disk and Journal → LogIndex
  *     read     LogIndex → BatchCache or OpenFiles
  *     repair   recover, scrub or a read finds damage → LogRepair
  *
@@ -19,7 +19,10 @@ import { isSummed, type PassingKind, passingKindOf } from '../../base/wire/topic
 import { BatchCache } from './cache.ts'
 import { FeedState } from './feed-state.ts'
 import { OpenFiles } from './files.ts'
-import { checkFolder, markFolder, raiseFormat, topicFolder, topicsOf } from './folder.ts'
+import { checkFolder, FolderFormat, markFolder, topicFolder, topicsOf } from './folder.ts'
+import { Journal } from './journal.ts'
+import { journalFolder } from './journal-file.ts'
+import { journaledDisk } from './journaled-disk.ts'
 import { SegmentLog } from './log.ts'
 import { segmentsPerTopicMin, storageError } from './log-tail.ts'
 import { DiskSpace } from './space.ts'
@@ -93,7 +96,8 @@ class SegmentStore implements Store {
   readonly space: DiskSpace
   readonly found: DamageFound[] = []
   scrubbed = Promise.resolve()
-  #raising: Promise<void> | undefined
+  readonly #format: FolderFormat
+  readonly #journal: Journal
   readonly #ports: StorePorts
   readonly #options: StoreOptions
   readonly #files: OpenFiles
@@ -107,7 +111,12 @@ class SegmentStore implements Store {
   readonly #opening = new Map<TopicName, Promise<SegmentLog>>()
 
   constructor(ports: StorePorts, state: StateDb, marks: SyncMarks, options: StoreOptions) {
-    this.#ports = ports
+    const { disk, clock } = ports
+    const spareBytes = () => (this.space.freeBytes ?? Number.POSITIVE_INFINITY) - this.space.freeBytesMin
+    this.#format = new FolderFormat(disk)
+    this.#journal = new Journal({ disk, clock, format: this.#format, spareBytes })
+    const closeFiles = () => clock.tasks.run('close files', this.#files.close('topics/'))
+    this.#ports = { ...ports, disk: journaledDisk(disk, this.#journal, closeFiles) }
     this.state = state
     this.#marks = marks
     this.#options = options
@@ -119,11 +128,14 @@ class SegmentStore implements Store {
       storedBytes: () => this.bytes(),
     })
     this.#cache = new BatchCache(limits.cacheBytesMax, ports.clock)
-    this.#files = new OpenFiles(ports.disk, limits.openFilesMax, ports.clock)
+    this.#files = new OpenFiles(this.#ports.disk, limits.openFilesMax, ports.clock)
   }
 
   async openAll(): Promise<void> {
+    const isUnsure = await this.#journal.recover()
     for (const topic of await topicsOf(this.#ports.disk)) {
+      // A damaged entry no longer says whose records it held.
+      if (isUnsure) this.found.push({ topic, file: journalFolder, position: 0, bytes: 0, kind: 'torn-end', isUnsure })
       await this.open(topic).catch((error) => {
         if (!isError(error, 'FolderInvalid')) throw error
         this.found.push({ topic, file: error.data.folder, position: 0, bytes: 0, kind: 'misplaced' })
@@ -161,11 +173,9 @@ class SegmentStore implements Store {
   }
 
   raiseFormat(): Promise<void> {
-    this.#raising ??= raiseFormat(this.#ports.disk).catch((error) => {
-      this.#raising = undefined
+    return this.#format.raise().catch((error) => {
       throw storageError(error, 'format')
     })
-    return this.#raising
   }
 
   bytes(): number {
@@ -186,6 +196,7 @@ class SegmentStore implements Store {
     await Promise.allSettled(this.#opening.values())
     await Promise.all([...this.#logs.values()].map((log) => log.close()))
     await this.#files.close()
+    await this.#journal.close()
     await this.#marks.close()
     await this.state.close()
   }

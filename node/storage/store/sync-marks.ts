@@ -19,6 +19,7 @@ import { isDiskFull } from './log-tail.ts'
 
 export const syncMarksPath = 'state/synced'
 const slotBytes = 32
+const slotsPerPage = 128
 const keyAt = 8
 const offsetAt = 24
 
@@ -84,6 +85,7 @@ export class SyncMarks {
     if (mark === undefined) return
     this.#marks.delete(topic)
     this.#changed.delete(topic)
+    this.#bytesOf(mark.slot).fill(0)
     await this.#writing
     await this.#file?.write([new Uint8Array(slotBytes)], mark.slot * slotBytes)
     this.#freeSlots.push(mark.slot)
@@ -125,16 +127,20 @@ export class SyncMarks {
     this.#writing = this.#writing.then(() => this.#write())
   }
 
-  /** Writes the changed marks one at a time, because a disk may complete concurrent writes in any order. */
+  /** Writes one page of marks at a time, because a disk may complete concurrent writes in any order. */
   async #write(): Promise<void> {
-    for (const topic of this.#changed) {
-      this.#changed.delete(topic)
+    const changed = Array.from(this.#changed, (topic) => {
       const { slot, offset } = this.#marks.get(topic) as Mark
       const bytes = this.#bytesOf(slot)
       bytes.writeDoubleLE(offset, offsetAt)
       bytes.writeUInt32LE(crc32(bytes.subarray(4)))
-      // A failure is harmless: the previous mark stays, as it would after a power cut.
-      await this.#file?.write([bytes], slot * slotBytes, { isSynced: false }).catch(() => undefined)
+      return slot
+    })
+    this.#changed.clear()
+    for (const slots of Map.groupBy(changed, (slot) => Math.floor(slot / slotsPerPage)).values()) {
+      const [from, to] = [Math.min(...slots) * slotBytes, (Math.max(...slots) + 1) * slotBytes]
+      // A failure is harmless: the previous marks stay, as they would after a power cut.
+      await this.#file?.write([this.#content.subarray(from, to)], from, { isSynced: false }).catch(() => undefined)
     }
   }
 }

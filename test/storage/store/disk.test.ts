@@ -1,3 +1,5 @@
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { systemClock } from '../../../node/network/host/system.ts'
 import { systemDisk } from '../../../node/storage/store/disk.ts'
@@ -17,6 +19,17 @@ acceptDisk(test, 'the real disk, written to at once where it is quick', ({ dir }
   systemDisk(dir(), { everyMs: 0, clock: systemClock, turn }),
 )
 acceptDisk(test, 'the disk in memory', () => memoryDisk())
+
+test('a sync writes no zeros, which could overwrite a concurrent append', async ({ dir }) => {
+  const folder = dir()
+  const file = await systemDisk(folder).open('f', { grows: true })
+  await file.write([new Uint8Array(300_000)], 0, { isSynced: false })
+  await file.write([], 300_000)
+  // This write would wait for a running preallocation.
+  await file.write([new Uint8Array(280_000)], 300_000, { isSynced: false })
+  assert.is(statSync(join(folder, 'f')).size, 580_000)
+  await file.close()
+})
 
 test('a disk is written to at once while it is quick, and little is to be written', async ({ dir }) => {
   let [now, tookMs, turns] = [0, 0, 0]

@@ -49,9 +49,9 @@ test('a folder on disk keeps batches and state over a restart, readable by its o
 
 test('a folder of a newer format, or one that is not ours, is refused and left as it is', async () => {
   const disk = memoryDisk()
-  await rewrite(disk, 'format', Buffer.from('grapevine 3\n'))
+  await rewrite(disk, 'format', Buffer.from('grapevine 4\n'))
   const error = await refusal(() => folder(disk).open(), 'FolderTooNew')
-  assert.equal([error.data.format, error.data.supported], [3, 2])
+  assert.equal([error.data.format, error.data.supported], [4, 3])
   await rewrite(disk, 'format', Buffer.from('something else'))
   await refusal(() => folder(disk).open(), 'FolderInvalid')
   const other = memoryDisk()
