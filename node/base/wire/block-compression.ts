@@ -3,9 +3,10 @@
  * make a peer allocate more. The libraries for Snappy and LZ4 are loaded on first use.
  */
 import { createRequire } from 'node:module'
-import { constants, gunzipSync, inflateSync, zstdDecompressSync } from 'node:zlib'
+import { constants, gunzipSync, inflateSync } from 'node:zlib'
 import { limits } from '../limits.ts'
 import { readLz4Frame } from './block-lz4.ts'
+import { decompressZstd } from './block-zstd.ts'
 import { WireError } from './error.ts'
 
 /** The methods, in the order of their numbers in a block's attributes. */
@@ -51,7 +52,7 @@ const methods: Record<BlockCompression, (data: Buffer) => Buffer> = {
   gzip: (data) => gunzipSync(data, { maxOutputLength }),
   snappy: fromSnappy,
   lz4: (data) => readLz4Frame(data, new Chunks()),
-  zstd: fromZstd,
+  zstd: (data) => decompressZstd(data, maxOutputLength),
 }
 
 /** In the order of their numbers in Pulsar's protocol. */
@@ -60,7 +61,7 @@ const entryMethods: readonly ((data: Buffer, bytes: number) => Buffer)[] = [
   fromLz4Block,
   // Pulsar's Java client ends its stream with a flush, and writes no final block.
   (data) => inflateSync(data, { maxOutputLength, finishFlush: constants.Z_SYNC_FLUSH }),
-  fromZstd,
+  methods.zstd,
   fromSnappy,
 ]
 
@@ -69,14 +70,6 @@ function fromLz4Block(data: Buffer, bytes: number): Buffer {
   const size = Buffer.alloc(4)
   size.writeUInt32LE(bytes)
   return uncompressSync(Buffer.concat([size, data]))
-}
-
-/** Node.js stops after the first frame, but consumers would also read the bytes that follow it. */
-function fromZstd(data: Buffer): Buffer {
-  const result: unknown = zstdDecompressSync(data, { maxOutputLength, info: true })
-  const { buffer, engine } = result as { buffer: Buffer; engine: { bytesWritten: number } }
-  if (engine.bytesWritten !== data.length) throw new Error('there are bytes after the frame')
-  return buffer
 }
 
 /** Java's Snappy library writes this prefix and two version numbers, and then chunks that each have a length. */
