@@ -66,35 +66,43 @@ export function sizeBehind(prefix: Uint8Array, value: Uint8Array): number {
   return prefix.length + value.length + 4
 }
 
-const [smallRecords, smallBytes] = [250, 16 * 1024]
-const spareMax = 4
-const spares: { small: Memory[]; large: Memory[] } = { small: [], large: [] }
+interface Size {
+  readonly records: number
+  readonly bytes: number
+  readonly spares: Memory[]
+  readonly sparesMax: number
+}
+
+/** Each busy queue or partition has an open batch. The spares of all sizes take at most 15 MiB. */
+const sizes: readonly Size[] = [
+  { records: 250, bytes: 16 * 1024, spares: [], sparesMax: 128 },
+  { records: 1_000, bytes: 128 * 1024, spares: [], sparesMax: 32 },
+  { records: limits.batchRecordsMax, bytes: limits.batchBytesMax, spares: [], sparesMax: 4 },
+]
 
 class Memory {
   /** The position in `bytes` where the records start. The space before it fits the largest possible offset table. */
   readonly area: number
   readonly bytes: Buffer
   readonly ends: Uint32Array
-  readonly #spare: Memory[] | undefined
+  readonly #size: Size | undefined
 
-  constructor(records: number, bytes: number, spare?: Memory[]) {
+  constructor(records: number, bytes: number, size?: Size) {
     this.area = 2 + varintSize(records) + 4 * records
     this.bytes = Buffer.allocUnsafeSlow(this.area + bytes)
     this.ends = new Uint32Array(records)
-    this.#spare = spare
+    this.#size = size
   }
 
   static for(records: number, bytes: number): Memory {
-    const { small, large } = spares
-    if (records <= smallRecords && bytes <= smallBytes)
-      return small.pop() ?? new Memory(smallRecords, smallBytes, small)
-    const { batchRecordsMax, batchBytesMax } = limits
-    if (bytes <= batchBytesMax) return large.pop() ?? new Memory(batchRecordsMax, batchBytesMax, large)
-    return new Memory(batchRecordsMax, bytes)
+    for (const size of sizes)
+      if (records <= size.records && bytes <= size.bytes)
+        return size.spares.pop() ?? new Memory(size.records, size.bytes, size)
+    return new Memory(limits.batchRecordsMax, bytes)
   }
 
   free(): void {
-    if (this.#spare !== undefined && this.#spare.length < spareMax) this.#spare.push(this)
+    if (this.#size !== undefined && this.#size.spares.length < this.#size.sparesMax) this.#size.spares.push(this)
   }
 }
 

@@ -9,11 +9,17 @@ import { sodium } from './sodium.ts'
  */
 const smallMax = 512
 
+/**
+ * Native code writes its results here. V8 keeps a copy of up to 64 bytes on its heap, which is several times cheaper
+ * than an array with memory of its own.
+ */
+const digest = new Uint8Array(new ArrayBuffer(32))
+const digestText = buffer(digest)
+
 export function sha256(data: Uint8Array): Uint8Array {
-  if (data.length > smallMax) return plain(hash('sha256', data, 'buffer'))
-  const digest = new Uint8Array(32)
-  sodium().crypto_hash_sha256(buffer(digest), buffer(data))
-  return digest
+  if (data.length > smallMax) digestText.write(hash('sha256', data, 'binary'), 'binary')
+  else sodium().crypto_hash_sha256(digest, data)
+  return new Uint8Array(digest)
 }
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {

@@ -80,13 +80,15 @@ export function feedIdOf(author: Uint8Array, topic: TopicName, started: number, 
   ) as FeedId
 }
 
+const signers = new WeakMap<SigningKey, PeerId>()
+
 export function signHead(head: Head, key: SigningKey, feed = feedOf(head)): SignedHead {
   assert(sameBytes(head.author, key.publicKey), 'a head is signed with the key of its author')
   const wrong = wrongWith(head)
   assert(wrong === undefined, wrong)
   const encoded = encodeHead(head)
   const bytes = encodeSigned(encoded, key.sign(Buffer.concat([signatureDomain, encoded])))
-  return { fields: head, bytes, hash: sha256(bytes), feed, author: peerIdOf(head.author) }
+  return { fields: head, bytes, hash: sha256(bytes), feed, author: getOrAdd(signers, key, () => peerIdOf(head.author)) }
 }
 
 /**

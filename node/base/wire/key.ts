@@ -18,13 +18,13 @@ export function signingKeyOf(seed: Uint8Array): SigningKey {
   assert.equal(seed.length, 32, 'the seed of a key has 32 bytes')
   const publicKey = new Uint8Array(32)
   const secretKey = new Uint8Array(64)
+  const signature = new Uint8Array(64)
   sodium().crypto_sign_seed_keypair(buffer(publicKey), buffer(secretKey), buffer(seed))
   return {
     publicKey,
     sign(data) {
-      const signature = new Uint8Array(64)
-      sodium().crypto_sign_detached(buffer(signature), buffer(data), buffer(secretKey))
-      return signature
+      sodium().crypto_sign_detached(signature, data, secretKey)
+      return new Uint8Array(signature)
     },
   }
 }

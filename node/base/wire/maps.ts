@@ -28,3 +28,14 @@ export function setRecent<K, V>(map: Map<K, V>, key: K, value: V, max: number): 
   map.delete(key)
   setBounded(map, key, value, max)
 }
+
+const memoizedMax = 1_024
+
+/** Remembers the recent results of a pure function. A `Map` must hash a newly joined string for each lookup. */
+export function memoized<K, V>(compute: (key: K) => V): (key: K) => V {
+  const results = new Map<K, V>()
+  return (key) => {
+    if (results.size > memoizedMax) results.clear()
+    return getOrAdd(results, key, compute)
+  }
+}

@@ -3,6 +3,7 @@ import type { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type { TopicName, TopicStatus } from '../../base/types.ts'
+import { memoized } from '../../base/wire/maps.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
@@ -36,6 +37,9 @@ export function queueSettingOf({ name }: Entry): { queue: TopicName; about: stri
   return { queue: queue as TopicName, about }
 }
 
+/** Each message looks up several settings of its queue. */
+const entryNamesOf = memoized((about: string) => memoized((queue: TopicName) => `${queueEntries}${queue}/${about}`))
+
 export class QueueRegistry {
   readonly #registry: Registry
   readonly #topics: TopicRegistry
@@ -67,7 +71,7 @@ export class QueueRegistry {
   }
 
   entry(queue: TopicName, about: string): Entry | undefined {
-    const entry = this.#registry.live(`${queueEntries}${queue}/${about}`)
+    const entry = this.#registry.live(entryNamesOf(about)(queue))
     if (entry === undefined || entry.time <= this.#topics.deletedAt(queue)) return undefined
     return this.#hasShape(entry, this.#shapes.get(about)) ? entry : undefined
   }

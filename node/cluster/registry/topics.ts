@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
-import { getOrAdd } from '../../base/wire/maps.ts'
+import { getOrAdd, memoized } from '../../base/wire/maps.ts'
 import { hasWildcard, isLogTopic, isTopicName, passingKindOf, passingTopicOf } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
@@ -76,6 +76,8 @@ export const topicKinds: EntryKind[] = [
   { prefix: copyEntries, problemOf: problemIn(safeCopies), deletionsOf },
 ]
 
+const deletionNameOf = memoized((topic: TopicName) => `${goneEntries}${topic}`)
+
 export class TopicRegistry {
   readonly #registry: Registry
   readonly #tell: (entry: Entry) => Promise<void>
@@ -97,7 +99,7 @@ export class TopicRegistry {
 
   /** Returns the time in ms up to which the topic's records are deleted, or 0 if the topic was never deleted. */
   deletedAt(topic: TopicName): number {
-    const own = this.#registry.get(`${goneEntries}${topic}`)?.time ?? 0
+    const own = this.#registry.get(deletionNameOf(topic))?.time ?? 0
     const parent = parentOf(topic)
     return parent === undefined ? own : Math.max(own, this.deletedAt(parent))
   }

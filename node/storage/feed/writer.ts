@@ -59,7 +59,7 @@ export class FeedWriter {
     this.#time = stamp.time
     const packed = compresses ? this.#compressor.compress(raw) : ({ body: raw, compression: 'none' } as const)
     const { compression } = packed
-    const body = packed.body === raw ? raw.slice() : packed.body
+    const body = packed.body === raw ? new Uint8Array(raw) : packed.body
     const head = signHead(
       {
         author: this.#key.publicKey,

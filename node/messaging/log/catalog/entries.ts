@@ -7,6 +7,7 @@ import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
 import type { LogSettings, LogSummary, TopicName } from '../../../base/types.ts'
 import { unlessMalformed } from '../../../base/wire/error.ts'
+import { setBounded } from '../../../base/wire/maps.ts'
 import { isTopicName, logNameOf, logTopicOf } from '../../../base/wire/topic.ts'
 import { type Entry, openEntry } from '../../../cluster/registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
@@ -74,10 +75,11 @@ export class LogEntries {
   readonly #tell: (entry: Entry) => Promise<void>
   readonly #parsed = new WeakMap<Entry, LogEntry>()
   /**
-   * Caches the logs that have each name, because every append looks up its log by name. `#asOf` is the registry's
+   * Caches the logs by name and by topic, because every append looks up its log. `#asOf` is the registry's
    * fingerprint at the time when the cache was filled. A different fingerprint invalidates the cache.
    */
   readonly #byName = new Map<string, readonly LogEntry[]>()
+  readonly #byTopic = new Map<TopicName, LogEntry>()
   #asOf: Uint8Array | undefined
   /** A cache that maps log ids to the names of their registry entries. */
   readonly #byId = new Map<string, string>()
@@ -114,11 +116,15 @@ export class LogEntries {
   }
 
   ofTopic(topic: TopicName): LogEntry | undefined {
+    this.#forgetStale()
+    const known = this.#byTopic.get(topic)
+    if (known !== undefined) return known
     const id = topic.split('.')[1] ?? ''
     const name = this.#byId.get(id) ?? [...this.#registry.names(logEntries)].find((each) => each.endsWith(`/${id}`))
     const entry = name === undefined ? undefined : this.#read(name)
     if (name !== undefined && entry !== undefined) this.#byId.set(id, name)
     else this.#byId.delete(id)
+    if (entry !== undefined) setBounded(this.#byTopic, topic, entry, limits.topicsMax)
     return entry
   }
 
@@ -180,12 +186,18 @@ export class LogEntries {
     await this.#tell(await this.#registry.put(`${logEntries}${name}/${id}`, ''))
   }
 
+  #forgetStale(): void {
+    // `total` is the registry's fingerprint. It is a new object after every change.
+    const { total } = this.#registry
+    if (total === this.#asOf) return
+    this.#asOf = total
+    this.#byName.clear()
+    this.#byTopic.clear()
+  }
+
   /** Returns the logs with this name, oldest first. */
   #named(name: string): readonly LogEntry[] {
-    // `total` is the registry's fingerprint. It is a new object after every change, so `!==` detects a change.
-    const { total } = this.#registry
-    if (total !== this.#asOf) this.#byName.clear()
-    this.#asOf = total
+    this.#forgetStale()
     const known = this.#byName.get(name)
     if (known !== undefined) return known
     const entries = [...this.#registry.names(`${logEntries}${name}/`)].flatMap((each) => this.#read(each) ?? [])
