@@ -6,6 +6,7 @@ import { parser as newParser, type Packet } from 'mqtt-packet'
 import { limits } from '../../base/limits.ts'
 import type { Budget } from '../kit/budget.ts'
 import { MqttError } from './errors.ts'
+import { plainPacketOf } from './plain-packets.ts'
 import { isSafeText } from './text.ts'
 
 const parser = newParser() as ReturnType<typeof newParser> & { settings: object }
@@ -86,6 +87,8 @@ export class PacketReader {
   }
 
   #decode(bytes: Buffer): Packet {
+    const plain = plainPacketOf(bytes, this.version)
+    if (plain !== undefined) return plain
     parser.settings = this.#settings
     parser.parse(bytes)
     const packet = parsed
