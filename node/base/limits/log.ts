@@ -121,6 +121,13 @@ export const logLimits = {
   logTellMs: 10,
   /** The longest time for which a leader gathers blocks while its previous batch is not committed. */
   logGatherMs: 10,
+  /**
+   * This many partitions read ahead for their consumers, into a quarter of `cacheBytesMax`. A partition loses its place
+   * if no consumer fetches for `logPrefetchMs` (guess).
+   */
+  logPrefetchesMax: 8,
+  logPrefetchBytesMax: 1 * MiB,
+  logPrefetchMs: 1 * second,
   /** How often a replica checks for records that retention or compaction should remove. */
   logRetainMs: 2 * second,
   /**

@@ -57,6 +57,7 @@ export async function readBlocks(
   partition: Partition,
   { offset, bytesMax, isStableOnly }: BlockQuery,
   tombstones: CodecName | undefined,
+  onMore?: (offset: number) => void,
 ): Promise<BlockRange> {
   const bounds = boundsOf(partition)
   const { producers, chain } = partition.stored
@@ -72,6 +73,7 @@ export async function readBlocks(
   }
   // A new base snapshot drops aborted transactions, which the blocks that were just read may belong to.
   if (chain.base !== base) return readBlocks(partition, { offset, bytesMax, isStableOnly }, tombstones)
+  if (next > offset && next < end) onMore?.(next)
   const aborted = isStableOnly && next > offset ? producers.abortedIn(offset, next) : []
   // KafkaJS expects this order, and otherwise delivers aborted records if transactions have overlapped.
   aborted.sort((a, b) => a.first - b.first)

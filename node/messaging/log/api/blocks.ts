@@ -2,6 +2,7 @@
  * Appends and reads blocks on any peer, whether or not that peer has a replica of the partition. A block is a
  * producer's batch of records (see `wire/block.ts`). See docs/architecture/log-blocks.md.
  */
+
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { partitionOf } from '../catalog/entries.ts'
@@ -12,6 +13,7 @@ import type { Partition } from '../replica/partition.ts'
 import type { ProducerState } from '../state/producers.ts'
 import type { LeaderCall } from '../transport/leader-calls.ts'
 import { type Appender, BlockRefused } from './appender.ts'
+import { BlockPrefetch } from './block-prefetch.ts'
 import {
   type BlockQuery,
   type BlockRange,
@@ -34,10 +36,12 @@ const producersCall: LeaderCall<object, { producers: readonly ProducerState[] }>
 /** Methods that ask the leader reject with `NoMajority` if no leader responds within `timeoutMs`. */
 export class Blocks {
   readonly #logs: Logs
+  readonly #prefetch: BlockPrefetch
   readonly #appenders = new Map<TopicName, Appender>()
 
   constructor(logs: Logs) {
     this.#logs = logs
+    this.#prefetch = new BlockPrefetch(logs.clock)
     const { calls } = logs
     calls.serve(boundsCall, async (partition, { isConfirmed }) => {
       const isSteady = (voter: ReplicaId) => voter === logs.me || logs.remotes?.isSteady(peerOf(voter)) === true
@@ -156,6 +160,7 @@ export class Blocks {
       partition,
       { ...query, bytesMax },
       (entry && this.#logs.backlogs.settingsOf(entry).compact) || undefined,
+      (offset) => this.#prefetch.begin(partition, offset, bytesMax),
     )
   }
 
