@@ -11,10 +11,7 @@ import type { Ports, StateDb, Timers } from './base/ports.ts'
 import { expecting, isSystemError } from './base/tasks.ts'
 import type { Peer } from './base/types.ts'
 import { isLoopback } from './network/host/address.ts'
-import type { Discovery } from './network/host/discovery.ts'
 import { DnsDiscovery } from './network/host/dns-discovery.ts'
-import type { Host } from './network/host/host.ts'
-import { MdnsDiscovery } from './network/host/mdns.ts'
 import { allowedMemoryBytes, collectGarbage, usedMemoryBytes } from './network/host/memory.ts'
 import { Rendezvous } from './network/host/rendezvous.ts'
 import {
@@ -42,6 +39,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   const checked = { ...asked, data, name: asked.name ?? machineName() }
   const metrics = new Metrics(stopwatch)
   const tracing = checked.tracing ? await import('./peer/tracing/tracing.ts') : undefined
+  const lan = checked.discover && !checked.listen.every(isLoopback) && (await import('./network/host/mdns.ts'))
   const log = await logOf(checked)
   const turn = turnBetweenWrites()
   const ports: Ports = {
@@ -68,7 +66,8 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     ports,
     onInvited: (mesh) => claim(checked, mesh),
     discovery: (host, mesh) => [
-      ...(checked.discover ? nearby({ ...checked, mesh }, host) : []),
+      ...(checked.discover ? [new Rendezvous(mesh, systemClock)] : []),
+      ...(lan ? [new lan.MdnsDiscovery(mesh, host)] : []),
       ...checked.names.map((name) => new DnsDiscovery(name, host, systemClock, addressesOf)),
     ],
   }).catch((error) => {
@@ -125,13 +124,6 @@ function machineName(): string | undefined {
 
 async function addressesOf(name: string): Promise<string[]> {
   return (await lookup(name, { all: true })).map(({ address }) => address)
-}
-
-/** Returns the ways to discover peers: always on this machine, and also on the LAN if we listen beyond loopback. */
-function nearby({ mesh, listen }: CheckedOptions, host: Host): Discovery[] {
-  const places: Discovery[] = [new Rendezvous(mesh, systemClock)]
-  if (!listen.every(isLoopback)) places.push(new MdnsDiscovery(mesh, host))
-  return places
 }
 
 /** Only Linux has these files. */

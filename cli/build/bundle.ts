@@ -7,6 +7,7 @@ import { hash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { type OutputAsset, type OutputChunk, type Plugin, rolldown } from 'rolldown'
+import { peerChunks, withoutUnusedCiphers } from './start-up.ts'
 
 export const root = join(import.meta.dirname, '../..')
 /** What users import. */
@@ -54,12 +55,15 @@ export async function bundle(place: Place, { sourcemap = false } = {}): Promise<
     input: Object.fromEntries([...doors, ...programs].map((name) => [name, join(root, `${name}.ts`)])),
     platform: 'node',
     external: isOutside,
-    plugins: [keepPlaces(place)],
+    plugins: [keepPlaces(place), withoutUnusedCiphers],
     logLevel: 'warn',
   })
   const { output } = await build.generate({
     format: 'esm',
     chunkFileNames: 'shared/[name].js',
+    codeSplitting: { groups: peerChunks(root) },
+    // One other character makes V8 keep a whole file with two bytes for each character.
+    charset: 'ascii',
     comments: { jsdoc: false },
     // Libraries look at the names of classes.
     keepNames: true,
