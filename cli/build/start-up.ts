@@ -35,8 +35,8 @@ const unusedByNoise: Record<string, string> = {
 }
 
 /**
- * @libp2p/noise compiles two WebAssembly libraries when it loads. It hashes with node:crypto, and we replace its cipher,
- * so it calls neither. If a later version did, the self-test would fail at every start.
+ * @libp2p/noise compiles two WebAssembly libraries when it loads. It hashes with node:crypto, and we replace its
+ * cipher, so it calls neither. If a later version did, the self-test would fail at every start.
  */
 export const withoutUnusedCiphers: Plugin = {
   name: 'without-unused-ciphers',

@@ -20,15 +20,17 @@ const own = /^(format|key|token|mesh)$/
 const keyBytes = 32
 
 /**
- * Checks that the directory is new or belongs to Grapevine. For a new directory, the caller must take the lock and then
- * call `markFolder`. Rejects with `FolderTooNew` or `FolderInvalid`.
+ * Checks that the directory is new or belongs to Grapevine. Unless it is `ours`, the caller must take the lock and then
+ * call `markFolder`. An `unmarked` directory has a journal. Rejects with `FolderTooNew` or `FolderInvalid`.
  */
-export async function checkFolder(disk: Disk, folder: string): Promise<'ours' | 'new'> {
-  const names = (await disk.list('')).filter((name) => !harmless.test(name))
+export async function checkFolder(disk: Disk, folder: string): Promise<'ours' | 'new' | 'unmarked'> {
+  const all = await disk.list('')
+  const withoutFormat = all.includes('journal') ? 'unmarked' : 'new'
+  const names = all.filter((name) => !harmless.test(name))
   const text = names.includes(formatPath) ? await readText(disk, formatPath) : ''
-  if (text === '' && names.every((name) => name === formatPath)) return 'new'
+  if (text === '' && names.every((name) => name === formatPath)) return withoutFormat
   if (text === '' && names.includes('key') && names.every((name) => own.test(name)) && (await hasKey(disk)))
-    return 'new'
+    return withoutFormat
   const format = Number(/^grapevine (\d{1,9})\n$/.exec(text)?.[1] ?? 0)
   if (format === 0) {
     throw new GrapevineError(

@@ -90,8 +90,7 @@ class JournaledFile implements DiskFile, UnsyncedSegment {
   async sync(): Promise<void> {
     const syncing = this.#file.sync()
     // A write that found the disk full must not fail its own rollback.
-    await this.#watch(syncing).catch(expecting(isDiskFull))
-    await syncing
+    await Promise.all([syncing, this.#watch(syncing).catch(expecting(isDiskFull))])
   }
 
   async close(): Promise<void> {

@@ -78,9 +78,9 @@ export async function openStore(ports: StorePorts, options: StoreOptions): Promi
   const kind = await checkFolder(ports.disk, name).catch(asStorageError)
   const state = await ports.openState()
   try {
-    if (kind === 'new') await markFolder(ports.disk)
+    if (kind !== 'ours') await markFolder(ports.disk)
     const store = new SegmentStore(ports, state, await SyncMarks.open(ports.disk, ports.clock), options)
-    await store.openAll().catch((error) => {
+    await store.openAll(kind === 'new').catch((error) => {
       store.space.close()
       throw error
     })
@@ -131,8 +131,8 @@ class SegmentStore implements Store {
     this.#files = new OpenFiles(this.#ports.disk, limits.openFilesMax, ports.clock)
   }
 
-  async openAll(): Promise<void> {
-    const isUnsure = await this.#journal.recover()
+  async openAll(isNew: boolean): Promise<void> {
+    const isUnsure = !isNew && (await this.#journal.recover())
     for (const topic of await topicsOf(this.#ports.disk)) {
       // A damaged entry no longer says whose records it held.
       if (isUnsure) this.found.push({ topic, file: journalFolder, position: 0, bytes: 0, kind: 'torn-end', isUnsure })
