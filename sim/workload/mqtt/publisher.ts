@@ -7,6 +7,8 @@ import type { MqttMessage } from './history.ts'
 
 /** Packet ids are reused at once, so that a peer that remembers an id for too long loses a message. */
 const packetIds = [1, 2, 3, 4, 5, 6]
+/** A peer with a full disk refuses a message with this reason. */
+const quotaExceeded = 0x97
 
 export class Publisher extends Client {
   readonly #plan: MqttPlan['publishers'][number]
@@ -26,7 +28,9 @@ export class Publisher extends Client {
     }
   }
 
-  protected onPacket({ cmd, messageId = 0 }: Packet): void {
+  protected onPacket(packet: Packet): void {
+    const { cmd, messageId = 0 } = packet
+    if ('reasonCode' in packet && packet.reasonCode === quotaExceeded) this.#unfinished.delete(messageId)
     const message = this.#unfinished.get(messageId)
     if (message === undefined) return
     if (cmd !== 'pubcomp') message.confirmedAt ??= this.now
