@@ -349,15 +349,15 @@ class DelayedSyncFile extends SystemFile {
 
   override async sync(): Promise<void> {
     await this.#lateSync
-    if (this.#failed !== undefined) throw this.#failed
     await super.sync()
+    if (this.#failed !== undefined) throw this.#failed
   }
 
   override async close(): Promise<void> {
     const isSynced = this.#syncing === undefined
     this.#syncing?.cancel()
     try {
-      if (!isSynced) await super.sync()
+      if (!isSynced) await this.sync()
     } finally {
       await super.close()
     }

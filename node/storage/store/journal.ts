@@ -61,6 +61,7 @@ export class Journal {
   #previous: JournalFile | undefined
   #timer: Timer | undefined
   #unmarking: Timer | undefined
+  #wasUsed = false
 
   constructor(parts: JournalParts) {
     this.#parts = parts
@@ -131,6 +132,7 @@ export class Journal {
   /** After a failure, the files remain for the next start. */
   async close(): Promise<void> {
     this.#unmarking?.cancel()
+    if (!this.#wasUsed) return
     try {
       await this.#checkpoint()
       await this.#parts.format.afterJournal()
@@ -173,6 +175,7 @@ export class Journal {
   }
 
   #begin(name: string): JournalFile {
+    this.#wasUsed = true
     this.#current = {
       name,
       file: undefined,
