@@ -65,6 +65,16 @@ test('a member alone holds everything after two beats', () => {
   assert.is(a.roster.termOf(7, simulation.now), 1)
 })
 
+test('a resting member that left during a partition does not come back with the pulses of its peer', () => {
+  const roster = new Roster({ me: 'a', run: 0, settings, pulses: { ageMs: () => 0, sentAgeMs: 0 } })
+  const beat = { run: 0, held: [], claims: [] }
+  roster.onBeat('b', { ...beat, n: 2, leaving: false, rests: 7 }, 0)
+  roster.onBeat('b', { ...beat, n: 1, leaving: false }, 90_000, true)
+  assert.equal(roster.active(90_000), ['b'], 'an earlier heartbeat changes nothing')
+  roster.onBeat('b', { ...beat, n: 3, leaving: true }, 90_000, true)
+  assert.equal(roster.active(90_000), [])
+})
+
 test('members that ask who knows their claims have their slots at once', () => {
   const simulation = new RosterSimulation({})
   simulation.asks = true

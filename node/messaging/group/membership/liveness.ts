@@ -107,6 +107,15 @@ export class Liveness {
     return 'taken'
   }
 
+  /**
+   * An expired heartbeat is no sign of life, but it can end a rest. Otherwise a member that left during a network
+   * partition would count as alive, and be given slots, for as long as its peer runs.
+   */
+  onExpiredBeat(peer: PeerId, { n, rests }: BeatHeader): void {
+    const known = this.#heard.get(peer)
+    if (known !== undefined && n > known.n && rests === undefined) known.rests = undefined
+  }
+
   isLate(peer: PeerId, { run }: BeatHeader, now: number): boolean {
     return this.#heard.get(peer)?.run === run && !this.isOnTime(peer, now)
   }

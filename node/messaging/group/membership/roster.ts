@@ -325,6 +325,7 @@ export class Roster {
    */
   onBeat(peer: PeerId, beat: Beat, now: number, isExpired = false, isBehind = false): RosterEffect[] {
     if (beat.voters !== undefined) this.#quorum?.onVoters(beat.voters)
+    if (isExpired) this.#liveness.onExpiredBeat(peer, beat)
     if (peer === this.#options.me || isExpired) return this.onTerms(termsIn(beat))
     this.#lastConnectedAt = now
     // One late heartbeat suggests that other heartbeats are delayed too. So distrust them for one interval.
