@@ -19,7 +19,8 @@ import { isDiskFull } from './log-tail.ts'
 
 export const syncMarksPath = 'state/synced'
 const slotBytes = 32
-const slotsPerPage = 128
+/** The whole file is written if more marks have changed than `singlyMax`, and than the file has pages. */
+const [singlyMax, slotsPerPage] = [16, 128]
 const keyAt = 8
 const offsetAt = 24
 
@@ -127,21 +128,26 @@ export class SyncMarks {
     this.#writing = this.#writing.then(() => this.#write())
   }
 
-  /** Writes one page of marks at a time, because a disk may complete concurrent writes in any order. */
+  /** Makes one write at a time, because a disk may complete concurrent writes in any order. */
   async #write(): Promise<void> {
-    const changed = Array.from(this.#changed, (topic) => {
-      const { slot, offset } = this.#marks.get(topic) as Mark
-      const bytes = this.#bytesOf(slot)
-      bytes.writeDoubleLE(offset, offsetAt)
-      bytes.writeUInt32LE(crc32(bytes.subarray(4)))
-      return slot
-    })
-    this.#changed.clear()
-    for (const slots of Map.groupBy(changed, (slot) => Math.floor(slot / slotsPerPage)).values()) {
-      const [from, to] = [Math.min(...slots) * slotBytes, (Math.max(...slots) + 1) * slotBytes]
+    for (const topic of this.#changed) {
+      const isDense = this.#changed.size > Math.max(singlyMax, this.#slots / slotsPerPage)
+      const slots = (isDense ? [...this.#changed] : [topic]).map((each) => this.#encode(each))
+      const [first, count] = isDense ? [0, this.#slots] : [slots[0] as number, 1]
+      const bytes = this.#content.subarray(first * slotBytes, (first + count) * slotBytes)
       // A failure is harmless: the previous marks stay, as they would after a power cut.
-      await this.#file?.write([this.#content.subarray(from, to)], from, { isSynced: false }).catch(() => undefined)
+      await this.#file?.write([bytes], first * slotBytes, { isSynced: false }).catch(() => undefined)
     }
+  }
+
+  /** Brings the topic's slot up to date, and returns its number. */
+  #encode(topic: TopicName): number {
+    this.#changed.delete(topic)
+    const { slot, offset } = this.#marks.get(topic) as Mark
+    const bytes = this.#bytesOf(slot)
+    bytes.writeDoubleLE(offset, offsetAt)
+    bytes.writeUInt32LE(crc32(bytes.subarray(4)))
+    return slot
   }
 }
 
