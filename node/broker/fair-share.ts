@@ -33,7 +33,7 @@ const [slowFall, slowRise] = [0.94, 1.02]
  * peer's time for each byte, so equal rates would leave it less than half. Another namespace counts as the flood from
  * `floodFactor` times the flood's rate, which its own limit must allow.
  */
-const [floodShare, floodFactor, othersFactor] = [0.5, 2.5, 4]
+const [floodShare, floodFactor, othersFactor] = [1 / 3, 3.75, 6]
 const trickleShare = 0.05
 const smoothing = 0.3
 /** A namespace below this many bytes per ms is forgotten. */
