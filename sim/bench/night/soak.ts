@@ -49,9 +49,11 @@ const visitors: Record<string, (at: Ports, name: string) => Promise<unknown>> = 
       await admin.createTopics({ topics: [{ topic }] })
       await producer.connect()
       await producer.send({ topic, messages: [{ value: topic }] })
-      await admin.deleteTopics({ topics: [topic] })
     } finally {
-      await Promise.all([admin.disconnect(), producer.disconnect()])
+      // A topic whose creation has timed out may exist, and would count as growth.
+      await admin
+        .deleteTopics({ topics: [topic] })
+        .finally(() => Promise.all([admin.disconnect(), producer.disconnect()]))
     }
   },
 }
