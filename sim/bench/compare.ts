@@ -40,7 +40,7 @@ export interface Comparison<Name = SystemName> {
   /** If true, the systems are measured without a warm-up run. */
   isCold?: boolean
   /** Needed unless the systems are those of `systems/all.ts`. */
-  about?(system: Name): About
+  about?(system: Name): About | Promise<About>
   turn(system: Name): Promise<Turn>
 }
 
@@ -95,7 +95,7 @@ export async function compare(comparison: Comparison<string>, options: CompareOp
   const loaded = new Map<string, About>()
   const needs = new Map<string, string>()
   for (const system of wanted) {
-    const one = comparison.about?.(system) ?? (await aboutPooled(system as SystemName))
+    const one = await aboutOf(comparison, system)
     if (one.version() === undefined) needs.set(system, one.needs ?? 'what it needs')
     else loaded.set(system, one)
   }
@@ -121,8 +121,9 @@ export async function compare(comparison: Comparison<string>, options: CompareOp
   return { name, title, figures, rows, ratios: ratiosOf(comparison, rows), skipped }
 }
 
-async function aboutPooled(name: SystemName): Promise<About> {
-  const system = await loadSystem(name)
+export async function aboutOf(comparison: Comparison<string>, name: string): Promise<About> {
+  if (comparison.about !== undefined) return comparison.about(name)
+  const system = await loadSystem(name as SystemName)
   return { ...system, client: `${system.client}, node ${nodeFlags.join(' ')}` }
 }
 

@@ -3,6 +3,7 @@ import { appendFileSync, writeFileSync } from 'node:fs'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { type Comparison, compare, comparedText } from './compare.ts'
 import { comparisonsOf } from './comparison/all.ts'
+import { withEarlier } from './comparison/earlier.ts'
 import { type CopiesOptions, measureCopies } from './copies.ts'
 import { pageOf } from './page.ts'
 import {
@@ -68,7 +69,7 @@ async function runAll(names: readonly string[], flags: Flags): Promise<void> {
   const rounds = flags.rounds ?? (flags.quick ? quickRounds : roundsDefault)
   const onProgress = (line: string) => console.error(line)
   const measured: SavedResult[] = []
-  const all = comparisonsOf(extent)
+  const all = await Promise.all(comparisonsOf(extent).map((each) => withEarlier(each, extent)))
   const wanted = all.filter(
     ({ name, systems }) =>
       (names.length === 0 || names.includes(name)) && (only === undefined || systems.some((one) => only.includes(one))),

@@ -15,6 +15,7 @@ import { openingComparison, openingWorkload } from './opening.ts'
 import { publishComparison, publishWorkloads } from './publish.ts'
 import { pulsarComparison } from './pulsar.ts'
 import { queuesComparison } from './queues.ts'
+import { quorumComparison, quorumWorkloads } from './quorum.ts'
 import { scaleComparison, scaleWorkload } from './scale.ts'
 import { spreadComparison, spreadWorkload } from './spread.ts'
 import { sqsComparison, sqsWorkload } from './sqs.ts'
@@ -49,6 +50,7 @@ function all(hops: LatencyWorkload): Comparison<string>[] {
     groupComparison(groupWorkload),
     sqsComparison(sqsWorkload),
     amqpComparison(amqpWorkload),
+    ...quorumWorkloads.map(quorumComparison),
     kafkaComparison(1),
     kafkaComparison(3),
     jmsComparison(),

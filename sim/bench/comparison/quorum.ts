@@ -1,36 +1,65 @@
-/**
- * Compares quorum queues on three peers and on three RabbitMQ nodes: the throughput of one queue, and the longest pause
- * of many queues when a server gets a signal. Usage: `node sim/bench/quorum.ts [--queues 9] [--signal SIGKILL]
- * [--rounds 3] [--only grapevine]`.
- */
+/** Quorum queues on three servers: the throughput of one queue, and the pause of many when a server stops. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { type ConfirmChannel, connect } from 'amqplib'
-import { until } from '../real/chaos/until.ts'
-import { medianOf } from './rounds.ts'
-import { clusterOf, Daemon } from './systems/daemon.ts'
-import { rabbitMqCluster } from './systems/rabbitmq.ts'
-import { servingPeers } from './systems/serving-peers.ts'
-import type { Server } from './systems/system.ts'
+import { until } from '../../real/chaos/until.ts'
+import type { Comparison, Turn } from '../compare.ts'
+import { clusterOf, Daemon } from '../systems/daemon.ts'
+import { rabbitMqCluster } from '../systems/rabbitmq.ts'
+import type { Server } from '../systems/system.ts'
+import { bothVersions, rateFigure, type Served } from './served.ts'
 
 type Channels = readonly [ConfirmChannel, ConfirmChannel, ConfirmChannel]
 
+interface QuorumWorkload {
+  name: string
+  queues: number
+  signal: NodeJS.Signals
+}
+
 const [messages, window, prefetch, patienceMs] = [50_000, 1_000, 256, 120_000]
 const quorum = { 'x-queue-type': 'quorum' }
-const { values: flags } = parseArgs({
-  options: {
-    queues: { type: 'string', default: '9' },
-    signal: { type: 'string', default: 'SIGKILL' },
-    rounds: { type: 'string', default: '3' },
-    only: { type: 'string' },
-  },
-})
 
-async function startPeers(folder: string): Promise<Server> {
-  const starting = (await servingPeers('amqp', folder, 3)).map(async ({ program, args, port }) => {
+export const quorumWorkloads: QuorumWorkload[] = [
+  { name: 'quorum', queues: 9, signal: 'SIGKILL' },
+  { name: 'quorum-300', queues: 300, signal: 'SIGKILL' },
+  { name: 'quorum-stop', queues: 9, signal: 'SIGTERM' },
+]
+
+export function quorumComparison(workload: QuorumWorkload): Comparison<string> {
+  const peers = bothVersions('amqp', 3)
+  return {
+    name: workload.name,
+    title: `Quorum queues on three servers: one busy queue, and ${workload.queues} queues after ${workload.signal}`,
+    figures: [rateFigure('published'), rateFigure('consumed'), { name: 'pause', unit: ' ms', better: 'less' }],
+    systems: [...Object.keys(peers), 'rabbitmq-cluster'],
+    aims: [],
+    isCold: true,
+    about: (system) => ({ ...rabbitMqCluster, ...peers[system] }),
+    async turn(system) {
+      const [folder, served] = [mkdtempSync(join(tmpdir(), 'grapevine-bench-')), peers[system]]
+      try {
+        const cluster = await (served ? startPeers(served, folder) : rabbitMqCluster.start(folder))
+        return await measure(cluster, workload).finally(() => cluster.stop())
+      } finally {
+        rmSync(folder, { recursive: true, force: true })
+      }
+    },
+  }
+}
+
+async function measure({ place, group }: Server, { queues, signal }: QuorumWorkload): Promise<Turn> {
+  const channels = (await Promise.all(place.split(' ').map(channelTo))) as unknown as Channels
+  await throughput(channels, 'warm-up')
+  const [published, consumed] = await throughput(channels, 'rate')
+  const pause = await longestPauseMs(channels, queues, () => process.kill(-(group as number), signal))
+  return { figures: { published, consumed, pause }, beside: `${messages.toLocaleString('en')} messages of 256 B` }
+}
+
+async function startPeers(peers: Served, folder: string): Promise<Server> {
+  const starting = (await peers.start(folder)).map(async ({ program, args, port }) => {
     const [daemon, place] = [new Daemon(program, args, {}), `amqp://127.0.0.1:${port}`]
     await daemon.ready(async () => (await connect(place)).close())
     return { place, group: daemon.pid, stop: () => daemon.stop() }
@@ -66,9 +95,9 @@ async function throughput([sender, receiver]: Channels, queue: string): Promise<
 }
 
 /** Stops the server of the single active consumers. Returns the time until each standby has a new message. */
-async function longestPauseMs(channels: Channels, stop: () => void): Promise<number> {
+async function longestPauseMs(channels: Channels, queues: number, stop: () => void): Promise<number> {
   const [active, standby, sender] = channels
-  const waiting = new Set(Array.from({ length: Number(flags.queues) }, (_, i) => `pause-${i}`))
+  const waiting = new Set(Array.from({ length: queues }, (_, i) => `pause-${i}`))
   for (const [i, queue] of [...waiting].entries()) {
     await channels[i % 3]?.assertQueue(queue, { arguments: { ...quorum, 'x-single-active-consumer': true } })
     await active.consume(queue, () => undefined)
@@ -80,20 +109,4 @@ async function longestPauseMs(channels: Channels, stop: () => void): Promise<num
   for (const queue of waiting) sender.sendToQueue(queue, Buffer.from('job'), { persistent: true })
   await until(() => waiting.size === 0, patienceMs, 'each standby takes over')
   return performance.now() - began
-}
-
-const folder = mkdtempSync(join(tmpdir(), 'grapevine-quorum-'))
-process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-for (const [name, start] of Object.entries({ grapevine: startPeers, rabbitmq: rabbitMqCluster.start })) {
-  if ((flags.only ?? name) !== name) continue
-  const cluster = await start(folder)
-  const channels = (await Promise.all(cluster.place.split(' ').map(channelTo))) as unknown as Channels
-  const rates: [number, number][] = []
-  for (let round = 0; round < Number(flags.rounds); round++) rates.push(await throughput(channels, `rate-${round}`))
-  const [published, consumed] = ([0, 1] as const).map((at) => Math.round(medianOf(rates.map((rate) => rate[at]))))
-  if (rates.length > 0) console.log(`${name}: ${published} published/s, ${consumed} consumed/s`)
-  const pauseMs = await longestPauseMs(channels, () => process.kill(-(cluster.group as number), flags.signal))
-  console.log(`${name}: the longest pause of ${flags.queues} queues after ${flags.signal} is ${Math.round(pauseMs)} ms`)
-  await cluster.stop()
 }
