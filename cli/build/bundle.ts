@@ -62,7 +62,7 @@ export async function bundle(place: Place, { sourcemap = false } = {}): Promise<
     format: 'esm',
     chunkFileNames: 'shared/[name].js',
     codeSplitting: { groups: peerChunks(root) },
-    // One other character makes V8 keep a whole file with two bytes for each character.
+    // One non-ASCII character makes V8 keep a whole file with two bytes for each character.
     charset: 'ascii',
     comments: { jsdoc: false },
     // Libraries look at the names of classes.

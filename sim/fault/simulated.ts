@@ -158,7 +158,7 @@ export class SimulatedPeers implements SimulatedTarget {
   }
 }
 
-/** Selects the segment files. Every other file can be rebuilt from the segments, or holds the peer's identity. */
+/** Selects the segment files. Only `test/storage/store/journal.test.ts` flips bits in a journal. */
 function logsOf(paths: string[]): string[] {
   return paths.filter((path) => /^topics\/[^/]*\/\d+\.seg$/.test(path))
 }

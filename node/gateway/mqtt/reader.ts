@@ -1,6 +1,6 @@
 /**
- * Splits a client's bytes into packets, and decodes them with `mqtt-packet`. The size of a packet is checked before it
- * is buffered. The parser only ever sees whole packets, so all connections share one.
+ * Splits a client's bytes into packets, and decodes them. The size of a packet is checked before it is buffered. The
+ * parser of `mqtt-packet` only ever sees whole packets, so all connections share one.
  */
 import { parser as newParser, type Packet } from 'mqtt-packet'
 import { limits } from '../../base/limits.ts'

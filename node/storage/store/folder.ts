@@ -66,7 +66,7 @@ function formatText(format: number): string {
 
 /**
  * Makes the releases before 0.3.0 refuse a directory that they would misread. They open only format 1. Format 2 is
- * permanent. Format 3 is format 1 with a journal, and ends with that journal.
+ * permanent. Format 3 is format 1 with a journal, until an orderly stop or a replay.
  */
 export class FolderFormat {
   readonly #disk: Disk

@@ -83,7 +83,7 @@ export class Journal {
     return true
   }
 
-  /** A file grows to twice its usual size while the previous checkpoint is slow, and there are two files. */
+  /** Whether the journal takes appends. It needs room for two files, which double in size if a checkpoint is slow. */
   get isUsable(): boolean {
     if (this.#current?.hasFailed || (this.#current?.bytes ?? 0) >= 2 * limits.journalBytesMax) return false
     return this.#parts.spareBytes() > 4 * limits.journalBytesMax

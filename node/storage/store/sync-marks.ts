@@ -19,7 +19,7 @@ import { isDiskFull } from './log-tail.ts'
 
 export const syncMarksPath = 'state/synced'
 const slotBytes = 32
-/** The whole file is written if more marks have changed than `singlyMax`, and than the file has pages. */
+/** The whole file is written if the changed marks outnumber both `singlyMax` and the file's pages. */
 const [singlyMax, slotsPerPage] = [16, 128]
 const keyAt = 8
 const offsetAt = 24
