@@ -4,8 +4,8 @@ import { hash } from 'node:crypto'
 import { sodium } from './sodium.ts'
 
 /**
- * Up to this size, libsodium computes an occasional hash faster than node:crypto does. See
- * docs/architecture/measurements.md.
+ * Up to this size, libsodium saves 20 µs over node:crypto with cold caches, and costs 1 µs more with warm caches. Above
+ * it, the one-shot `hash` takes half the time of `createHash`.
  */
 const smallMax = 512
 

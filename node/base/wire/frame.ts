@@ -19,6 +19,7 @@ export interface TopicPrint {
 
 export interface FrontierEntry {
   feed: FeedId
+  /** Above `last` if retention has removed all batches. */
   base: number
   last: number
   mark: Uint8Array
@@ -32,6 +33,7 @@ export type Frame =
       type: 'frontier'
       topic: TopicName
       answer: boolean
+      /** One bit for each of the 256 buckets that the frontier covers, or empty for all. */
       buckets: Uint8Array
       entries: FrontierEntry[]
       more: boolean

@@ -38,7 +38,10 @@ export class RecordBatch {
   readonly count: number
   readonly #bytes: Uint8Array
   readonly #text: Buffer
-  /** Cached, because reading a typed array's `buffer` property costs as much as creating a view. */
+  /**
+   * Cached, because reading a typed array's `buffer` property costs as much as creating a view. A view from
+   * `new Uint8Array(memory, …)` takes half the time of `subarray`.
+   */
   readonly #memory: ArrayBufferLike
   /** Where the records start: `#area` is relative to the body, and `#areaInMemory` to `#memory`. */
   readonly #area: number

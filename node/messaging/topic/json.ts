@@ -9,6 +9,7 @@ import { isOpaque, shown } from '../../base/wire/given.ts'
 export function jsonTextOf(value: unknown): string | undefined {
   // Stringify first, because that detects cycles. Only non-plain values need the second, slower pass with a replacer.
   const text = JSON.stringify(value)
+  // `isPlain` takes 0.1 times as long as `JSON.stringify`, and the full check 1.5 times.
   return isPlain(value) ? text : JSON.stringify(value, checked)
 }
 

@@ -1,6 +1,7 @@
 /**
  * Sends a question to every peer of the cluster and collects the answers. Surveys are best-effort, and meant for
- * monitoring. See docs/architecture/peers.md, "Choosing friends".
+ * monitoring. An answer is signed together with the question's id, so a forwarding peer can drop it, but cannot alter
+ * or replay it. Traffic above a limit is dropped without blame, because the friend may only have forwarded it.
  */
 
 import { limits } from '../../base/limits.ts'

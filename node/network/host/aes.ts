@@ -1,6 +1,8 @@
 /**
  * Hardware-accelerated AES-256-GCM, which is ten times as fast as ChaCha20-Poly1305. This file calls OpenSSL directly,
  * because `node:crypto` allocates memory for each result, and the allocations cost more time than AES saves.
+ *
+ * A fan-out of 64 KiB records is 1.5 times as fast as with `node:crypto`.
  */
 import { createRequire } from 'node:module'
 import { type Cipher, chacha, type Secret, tagBytes } from './cipher.ts'

@@ -110,9 +110,11 @@ export function boundedGossipsub(
     const pubsub = create(components)
     const inner = pubsub as unknown as Internals
     requireParts('@chainsafe/libp2p-gossipsub', pubsub, parts)
+    // The library copies the list once, so it would ignore the topics that we join later.
     inner.allowedTopics = allowedTopics
     const handle = inner.handleReceivedMessage.bind(pubsub)
     inner.handleReceivedMessage = async (from, message) => {
+      // Batches have their own signatures. `StrictNoSign` forbids these fields, but the library accepts `from`.
       if (message.from ?? message.key ?? message.seqno ?? message.signature) {
         inner.score.rejectInvalidMessage(from.toString(), message.topic)
         return
@@ -125,6 +127,7 @@ export function boundedGossipsub(
     inner.stop = async () => {
       const { status } = inner
       await stop()
+      // This timer would keep a finished process alive for up to a second.
       clearTimeout(status.heartbeatTimeout)
     }
     return pubsub
@@ -169,6 +172,10 @@ function keepOtherSubscriptions(inner: Internals, topics: GossipTopics): void {
   topics.onJoin = (peer, topic) => inner.handleReceivedSubscription(peer, topic, true)
 }
 
+/**
+ * gossipsub never reopens a dead outgoing stream, and stops reading an incoming stream after an error although the
+ * other peer keeps writing.
+ */
 export function repairGossipStreams(pubsub: GossipSub, clock: Clock, connections: () => Iterable<Connection>): Timer {
   const inner = pubsub as unknown as Internals
   const attempts = new Map<string, { at: number; times: number }>()

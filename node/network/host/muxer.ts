@@ -83,6 +83,8 @@ function tuneStreams(muxer: StreamMuxer, clock: Clock | undefined): StreamMuxer 
     keepSendingTurn(stream)
     stream.sendFrame = splitFrames(stream.sendFrame, (frames) => inner.send(frames))
     const update = stream.sendWindowUpdate.bind(stream)
+    // yamux answers every data frame with an update, which doubles the frames of small messages. It also grows the
+    // window only while latency stays low, which held a busy receiver at 7 of 40 MB/s.
     stream.sendWindowUpdate = () => {
       if (stream.state === established) {
         if (stream.recvWindowCapacity > stream.recvWindow / 2) return
@@ -129,6 +131,7 @@ function keepSendingTurn(stream: WindowedStream): void {
   }
 }
 
+/** One frame could fill a whole window, and the receiver can use none of a frame until all of it has arrived. */
 function splitFrames(sendFrame: WindowedStream['sendFrame'], send: Internals['send']): WindowedStream['sendFrame'] {
   return (header, body) => {
     if (body === undefined || body.byteLength <= limits.streamFrameBytesMax) return sendFrame(header, body)

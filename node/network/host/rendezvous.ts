@@ -1,6 +1,7 @@
 /**
  * Finds peers that run on this machine, under the same user and in the same cluster. Each peer writes a file with its
- * addresses to a private directory. See docs/architecture/peers.md, "Connections and encryption".
+ * addresses to a private directory. The directory is checked first, because another user could have created it
+ * in a shared temporary directory.
  */
 import { constants as fsConstants, type Stats } from 'node:fs'
 import { lstat, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises'
