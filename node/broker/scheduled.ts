@@ -16,6 +16,7 @@ export interface Occurrence {
   readonly left: number
 }
 
+/** Stored as one line of JSON, followed by the message's body. */
 export interface Scheduled {
   readonly id: string
   readonly namespace: string

@@ -1,4 +1,4 @@
-/** The records of the commit journal. The file is pure. See docs/architecture/commits.md, "The journal". */
+/** The records of the commit journal. The file is pure. */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { commitDedupPrefix, sendHeaders } from '../../base/message/headers.ts'
@@ -50,7 +50,9 @@ const contents = z.object({
   acks: z.array(z.tuple([topic, z.string()])),
 })
 const finished = z.array(z.tuple([z.string().max(32), count, z.array(z.tuple([count, count]))]))
+/** `RUN.NUMBER PART/PARTS`. Joined, the parts are one line of JSON (`contents`), followed by the values. */
 const partKey = /^([0-9a-f]{16})\.(\d{1,15}) (\d{1,4})\/(\d{1,4})$/
+/** The key of a JSON record that lists the ranges of finished commit numbers for each run. */
 export const finishedKey = 'finished'
 
 export function textOf({ run, number }: CommitId): string {

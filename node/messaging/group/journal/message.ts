@@ -135,6 +135,7 @@ const delay = z.number().min(0).max(limits.groupExtendMsMax)
  */
 const returned = listOf(z.tuple([feed, count, count, count, delay]), limits.groupConcurrencyMax)
 
+/** Names on the wire cannot change. `Beat` in `membership/roster.ts` explains the fields of a heartbeat. */
 const message = z.discriminatedUnion('type', [
   z.object({ type: z.literal('open'), ...opening.shape }),
   z.object({ type: z.literal('seek'), ...seek.shape }),
@@ -154,7 +155,9 @@ const message = z.discriminatedUnion('type', [
     heirs: slotTerms.optional(),
     passed: listOf(z.tuple([leasedSlot, count, peer]), leasedSlotsMax).optional(),
     silent: listOf(z.tuple([peer, count, z.number().min(0)]), limits.groupSilentMax).optional(),
+    /** [records in flight, delayed records] of the author. */
     counts: z.tuple([count, count]).optional(),
+    /** The author's ready records that no local consumer has requested. */
     ready: count.optional(),
     /** [priority, send time] of the next ready record, if the member's own consumers are not taking any. */
     stuck: z.tuple([count, z.number()]).optional(),
@@ -187,6 +190,7 @@ const message = z.discriminatedUnion('type', [
     receipts: listOf(z.tuple([count, z.boolean()]), limits.groupWorkMax).optional(),
     era: era.optional(),
   }),
+  /** Offers to lend records. A borrower responds with `ask`. */
   z.object({ type: z.literal('stock'), ready: count }),
   z.object({
     type: z.literal('ask'),
@@ -236,6 +240,7 @@ const message = z.discriminatedUnion('type', [
   z.object({ type: z.literal('subscribed'), isOpen: z.boolean() }),
   z.object({
     type: z.literal('sum'),
+    /** `opened`, `changes` and `sought` are the winning `open`, `change` and `seek` messages, with their authors. */
     opened: opening.extend({ by: peer }),
     changes: listOf(change.extend({ by: peer }), 3).optional(),
     /**
@@ -244,6 +249,7 @@ const message = z.discriminatedUnion('type', [
      */
     laterChanges: listOf(change.extend({ by: peer }), laterSettingsMax).optional(),
     sought: seek.extend({ by: peer }).optional(),
+    /** The highest term of each slot. */
     terms: listOf(count, leasedSlotsMax),
     progress,
     voters: voters.optional(),

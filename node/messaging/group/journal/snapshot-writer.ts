@@ -20,6 +20,7 @@ export interface SnapshotWriterOptions {
   sharing: WorkSharing
 }
 
+/** The thresholds grow with a member's rank, so a later member writes a snapshot only if the earlier ones do not. */
 export class SnapshotWriter {
   readonly #options: SnapshotWriterOptions
   #lastSnapshotBytes = 0

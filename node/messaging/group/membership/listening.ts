@@ -2,7 +2,7 @@
  * Decides how long a member must wait before it may claim slots. A member that has just joined or was paused does not
  * know which slots the other members hold. So it first listens to their heartbeats.
  *
- * This file does no I/O and reads no clock. Rule numbers refer to docs/architecture/groups.md, "Joining a group".
+ * This file does no I/O and reads no clock. See docs/architecture/groups.md, "Joining a group".
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'

@@ -15,9 +15,11 @@ export interface BeatHeader {
   run: number
   /** The sequence number of the heartbeat. It keeps increasing across restarts. */
   n: number
+  /** True if the member is giving up all its slots. Its final heartbeat lists none. */
   leaving: boolean
   /** True if the member holds no slots and may not claim any yet. */
   listening?: boolean | undefined
+  /** The member's consumers, if more than one. Its share of the slots is proportional to this number. */
   consumers?: number | undefined
   /**
    * Set if the member may stop writing heartbeats because the group is idle. The value is a random number that the

@@ -26,11 +26,14 @@ import { slotCount } from './slots.ts'
 import { UnannouncedTerms } from './unannounced-terms.ts'
 
 export interface Beat extends BeatHeader, LeaseState {
+  /** Echoes: the last heartbeat received from each claiming or listening member. With a quorum, from all members. */
   heard?: Record<string, number> | undefined
   silent?: SilentMember[] | undefined
   /** This field and the fields below are present only in groups with a quorum. */
   voters?: Voters | undefined
+  /** The author's votes: the slots that other members hold or claim, as those members reported them. */
   known?: ReportedSlot[] | undefined
+  /** How far the author has read the feeds of silent members. */
   tails?: VersionVector | undefined
 }
 

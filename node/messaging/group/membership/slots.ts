@@ -115,6 +115,10 @@ function spread(members: readonly PeerId[], count: number, sharesOf: (peer: Peer
   return last.holders
 }
 
+/**
+ * Rendezvous hashing (Thaler and Ravishankar 1998) with bounded loads (Mirrokni, Thorup and Zadimoghaddam 2018). A rank
+ * does not depend on the other members, so most slots stay in place when a member leaves.
+ */
 function spreadAnew(members: readonly PeerId[], count: number, sharesOf: (peer: PeerId) => number): PeerId[] {
   if (members.length === 0) return []
   const { quotas, remaining } = quotasOf(members, count, sharesOf)

@@ -1,6 +1,6 @@
 /**
  * Implements consumer groups on wildcard patterns. Such a group consists of one group of the same name on each matching
- * topic, including topics that are created later. See docs/architecture/groups.md, "Groups on patterns".
+ * topic, including topics that are created later. The start position is stored once for all of these topics.
  */
 
 import type { Group, GroupOptions, TopicName } from '../../../base/types.ts'

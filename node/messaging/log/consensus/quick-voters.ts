@@ -3,7 +3,7 @@
  * chooses only enough voters for a quorum. It prefers the voters that acknowledged an earlier batch fastest.
  *
  * The other replicas receive the batches later, several at a time. That is much cheaper for both the leader and those
- * replicas. This file does no I/O. See docs/architecture/logs.md, "Appending".
+ * replicas. This file does no I/O. If a chosen voter fails, the others get the batch within `limits.pushGatherMs`.
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'

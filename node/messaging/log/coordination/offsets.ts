@@ -20,6 +20,7 @@ export interface StoredOffset extends CommittedOffset {
   readonly time: number
 }
 
+/** A key is `offset/LOG.PARTITION/NAMESPACE/GROUP`, where `LOG` is the log's id. */
 export const offsetPrefix = 'offset/'
 
 /** The methods that change offsets return the changes, which the caller must write to the journal. */

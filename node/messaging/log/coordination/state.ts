@@ -72,6 +72,7 @@ interface Known {
 
 type None = Record<string, never>
 
+/** The key `group/NAMESPACE/NAME` has a group's protocol, generation, members and assignment. */
 const groupPrefix = 'group/'
 
 export class CoordinatorState {

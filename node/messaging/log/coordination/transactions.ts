@@ -53,12 +53,13 @@ export interface TransactionsParts {
   readonly journal: Journal
   readonly offsets: Offsets
   readonly clock: Clock
-  /** A monotonic clock. */
+  /** A monotonic clock. Timeouts also use it, because a stored start may come from a clock that was ahead. */
   readonly steady: Clock
   newProducer(): number
   append(partition: PartitionKey, marker: Uint8Array): Promise<unknown>
 }
 
+/** The key `transaction/NAMESPACE/ID` has the id's producer and the state of its transaction. */
 export const transactionPrefix = 'transaction/'
 /**
  * An epoch is a 16-bit number. The highest value is reserved for the markers that end a producer's last transaction.

@@ -11,6 +11,7 @@ const idleTicksMin = limits.logRetainMs / limits.logTickMs
 /** How many active and idle partitions are checked in one tick. Partitions without a leader are always checked. */
 const activePerTick = 100
 const idlePerTick = 20
+/** Without this limit, all partitions of a new log would hold elections at the same moment. */
 const transfersPerTick = 5
 
 export class Pacing {

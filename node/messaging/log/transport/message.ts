@@ -1,6 +1,6 @@
 /**
  * Protobuf encoding of the messages of `/grapevine/log/1`. Decoders skip unknown fields and ignore unknown messages, so
- * that later versions can extend the protocol. See docs/architecture/logs.md, "Messages".
+ * that later versions can extend the protocol.
  */
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
@@ -82,13 +82,20 @@ export interface RegisterRequest {
 
 /** The messages between the replicas of a partition, and between publishers and the leader. */
 export type LogMessage =
+  /** Requests a vote. It is unrelated to claims on names. */
   | { type: 'claim'; term: number; isPreVote: boolean }
   | { type: 'vote'; term: number; isPreVote: boolean; held: Position; isUnsure: boolean; signature: Uint8Array }
+  /** A follower acknowledges the log up to this position. */
   | { type: 'held'; held: Position; isUnsure: boolean }
+  /** The sender has promised a later term, so the leader must run for a new term. */
   | { type: 'ahead'; term: number }
+  /** The leader has stepped down. */
   | { type: 'over'; term: number }
+  /** Tells an unsure replica that it has caught up. */
   | { type: 'level'; held: Position }
+  /** Asks a voter to start an election now (Raft's TimeoutNow). */
   | { type: 'invite'; term: number }
+  /** Asks a peer to create a replica. */
   | { type: 'copy' }
   /**
    * Requests one piece of the receiver's base snapshot. In a request for any piece after the first, `base` is the
@@ -105,6 +112,7 @@ export type LogMessage =
   | { type: 'appended'; publisher: string; outcomes: readonly AppendOutcome[] }
   | { type: 'register'; id: number; request: RegisterRequest }
   | { type: 'registered'; id: number; register: Register | undefined }
+  /** Requests the partition's state. The response is `leads`. */
   | { type: 'ask' }
   | ({ type: 'leads' } & PartitionView)
 

@@ -1,6 +1,7 @@
 /**
  * Checks values against a JSON Schema. Every subschema and every member of a value is charged to a budget, because a
  * small schema could otherwise keep the peer busy for years.
+ * Ajv is not used, because it has no budget and misjudges `$dynamicRef` and `unevaluated*`.
  */
 import { Budget, isObject, Misfit } from '../compiled.ts'
 import { assertionsOf, keysOf } from './assertions.ts'
