@@ -1,6 +1,8 @@
 import type { Command } from 'commander'
 
-/** The examples in the help and in docs/commands.md, by command. test/cli/help.test.ts checks that they parse. */
+/**
+ * The examples in the help and in docs/reference/commands.md, by command. test/cli/help.test.ts checks that they parse.
+ */
 export const examples: Readonly<Record<string, readonly string[]>> = {
   '': [
     'grapevine up                                     # in one terminal',

@@ -10,9 +10,9 @@ if (major < 22 || (major === 22 && minor < 18)) {
   )
   process.exitCode = 1
 } else {
-  // docs/javascript-api.md explains these flags. They are set first, because the compile cache depends on them.
-  // Without the first, a busy peer spends a quarter of its time in full collections. Without the second, every 64 MB of
-  // buffers cause a full collection, which takes a sixth of the time at 300,000 records per second.
+  // docs/reference/javascript-api.md explains these flags. They are set first, because the compile cache depends on
+  // them. Without the first, a busy peer spends a quarter of its time in full collections. Without the second, every 64
+  // MB of buffers cause a full collection, which takes a sixth of the time at 300,000 records per second.
   setFlagsFromString('--heap-growing-percent=60')
   if (major >= 24) setFlagsFromString('--external-memory-accounted-in-global-limit')
   if (process.argv[2] === 'up' || process.argv[2] === '__bench') {

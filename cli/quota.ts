@@ -21,7 +21,7 @@ export function addQuotaOptions(command: Command, { takesNone = false } = {}): C
 
 export function addCountOptions(command: Command, parse: (text: string) => Limit): Command {
   return command
-    .option('--max-queues <n>', 'the maximum number of queues. Only AMQP and SQS clients are held to this limit', parse)
+    .option('--max-queues <n>', 'the maximum number of queues. Commands with the token are not held to it', parse)
     .option('--max-connections <n>', 'the maximum number of client connections, on all peers together', parse)
 }
 

@@ -1,4 +1,4 @@
-/** Parses `--serve`. See docs/deployment.md, "Listeners". */
+/** Parses `--serve`. See docs/operate/deployment.md, "Listeners". */
 import { InvalidArgumentError } from 'commander'
 import { type ListenerOptions, labelOf, type Protocol, ports } from '../node/serve.ts'
 

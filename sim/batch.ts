@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import type { Answer, Task } from './child.ts'
 import type { RunResult } from './run.ts'
 
+/** The options of `runMany()`. */
 export interface BatchOptions {
   /** The number of child processes. Default: one per CPU core. */
   jobs?: number
@@ -31,6 +32,7 @@ const realMsUsual = 15 * 60_000
 /** A child process is replaced after this many runs, because runs get slower as its heap ages. */
 const runsPerChild = 50
 
+/** Runs many simulations in parallel. */
 export async function runMany(tasks: readonly Task[], options: BatchOptions = {}): Promise<(RunResult | RunFailure)[]> {
   const results: (RunResult | RunFailure)[] = []
   const shares = new Map<number, number>()

@@ -36,6 +36,7 @@ const coldShare = 0.15
 /** Lets a short run remove the messages of subjects. */
 const subjectStrain: { strain: Strain } = { strain: { bounds: { segmentBytesMin: 4 * KiB, subjectSweepMs: 2_000 } } }
 
+/** Generates a plan from a seed. `wish` fixes parts of the plan, such as the number of peers. */
 export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const random = new Rng(`${seed}/plan`)
   // Prefer small clusters, because they expose as many bugs as large clusters and run faster.

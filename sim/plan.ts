@@ -9,6 +9,7 @@ import type { KafkaPlan } from './workload/kafka/draw.ts'
 import type { MqttPlan } from './workload/mqtt/draw.ts'
 import type { LinkQuality } from './world/network.ts'
 
+/** A peer of a plan, and its machine. */
 export interface PeerPlan {
   name: string
   /** The peers whose addresses this peer is given at startup. It discovers the remaining peers by itself. */
@@ -49,6 +50,7 @@ export const workloadKinds = [
   'sharing',
   'rebalance',
 ] as const
+/** One of `workloadKinds`. */
 export type WorkloadKind = (typeof workloadKinds)[number]
 
 /** An application that publishes records. Like every simulated application, it restarts whenever its peer restarts. */
@@ -82,6 +84,7 @@ export interface AsksPlan {
   repeatedWithin: number
 }
 
+/** A subscription of a workload. */
 export interface ReaderPlan {
   peer: string
   topic: string
@@ -95,6 +98,7 @@ export interface ReaderPlan {
   slowMs?: number
 }
 
+/** A consumer group or a queue of a workload. */
 export interface GroupPlan {
   topic: string
   name: string
@@ -127,12 +131,14 @@ export interface ConsumerPlan {
   awayMs: number
 }
 
+/** The senders and the responders of one topic's requests. */
 export interface RequestPlan {
   topic: string
   responders: ResponderPlan[]
   askers: AskerPlan[]
 }
 
+/** An application that answers requests. */
 export interface ResponderPlan {
   peer: string
   startMs: number
@@ -145,6 +151,7 @@ export interface ResponderPlan {
   awayMs: number
 }
 
+/** An application that sends requests. */
 export interface AskerPlan {
   peer: string
   startMs: number
@@ -162,6 +169,7 @@ export interface DeleterPlan {
   atMs: number
 }
 
+/** A log of a workload, with its writers. */
 export interface LogPlan {
   name: string
   partitions: number
@@ -190,6 +198,7 @@ export interface LogChangePlan {
   compact?: boolean
 }
 
+/** An application that appends to a log. */
 export interface LogWriterPlan {
   peer: string
   /** True for the writer that creates the log. The other writers wait until the log exists. */
@@ -198,6 +207,7 @@ export interface LogWriterPlan {
   everyMs: number
 }
 
+/** The applications that run during a simulation. */
 export interface WorkloadPlan {
   kinds: WorkloadKind[]
   publishers: PublisherPlan[]
@@ -227,6 +237,7 @@ export interface GatewaysPlan {
   isInternal: boolean
 }
 
+/** A queue that AMQP or SQS clients use. */
 export interface GatewayQueuePlan {
   name: string
   /** `sqs` and `fifo` queues are created over SQS, and the others over AMQP. An `sqs` queue has a redrive policy. */
@@ -242,6 +253,7 @@ export interface GatewayQueuePlan {
   consumers: GatewayConsumerPlan[]
 }
 
+/** An AMQP or SQS client that sends messages. */
 export interface GatewaySenderPlan {
   peer: string
   protocol: 'amqp' | 'sqs'
@@ -251,6 +263,7 @@ export interface GatewaySenderPlan {
   bytes: number
 }
 
+/** An AMQP or SQS client that consumes messages. */
 export interface GatewayConsumerPlan {
   peer: string
   protocol: 'amqp' | 'sqs'
@@ -276,6 +289,7 @@ export interface Strain {
   pauses?: { share: number; maxMs: number }
 }
 
+/** The peers, the workload and the faults of one run. */
 export interface Plan {
   seed: number
   peers: PeerPlan[]
@@ -295,7 +309,9 @@ export interface Plan {
   freshReaders?: number
 }
 
+/** The rare situations that a plan can be drawn to provoke. */
 export const focuses = ['lease', 'vote', 'damage', 'loan'] as const
+/** One of `focuses`. */
 export type Focus = (typeof focuses)[number]
 
 /** The parts of a plan that the caller chooses. The remaining parts are generated from the seed. */

@@ -6,6 +6,7 @@ import { version } from '../node/index.ts'
 
 const run = promisify(execFile)
 
+/** Resolves with the commit or the version of Grapevine's code. */
 export async function revision(): Promise<string> {
   // Do not ask git in a built package, which may be installed inside the repository of another project.
   if (extname(import.meta.url) === '.js') return version

@@ -29,6 +29,7 @@ import { Rng } from './world/random.ts'
 import { realNow } from './world/time.ts'
 import { World } from './world/world.ts'
 
+/** The verdict and the statistics of a run. */
 export interface RunResult {
   seed: number
   ok: boolean
@@ -60,6 +61,7 @@ export interface Sample {
   delivered: number
 }
 
+/** The options of `runPlan()`. */
 export interface RunOptions {
   /** Called every virtual second with the elapsed time, as a fraction of the run's maximum length. */
   onProgress?(share: number): void
@@ -70,6 +72,7 @@ const sampleMs = 1_000
 const downMs = 1_000
 const uncaughtMax = 10
 
+/** Simulates a plan in this process, and judges the run. */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunResult> {
   const started = realNow()
   const run = new Run(plan, options)

@@ -6,6 +6,7 @@ import type { GroupPlan, WorkloadPlan } from './plan.ts'
 import { type GroupStats, groupStatsOf } from './workload/group/stats.ts'
 import { type RequestStats, requestStatsOf } from './workload/request/stats.ts'
 
+/** The counts and latencies of a run. */
 export interface Stats {
   peers: number
   published: number

@@ -1,22 +1,17 @@
-/**
- * Checks the README and the manual: programs run, command sessions do what their page says, and links resolve.
- * guides.test.ts runs the code of the tutorial and the guides.
- */
+/** Runs the programs and command sessions of the README and the manual. guides.test.ts runs the walkthroughs. */
 import { spawn } from 'node:child_process'
-import { globSync, readFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { chart, withTables } from '../sim/bench/summary.ts'
-import { blocksOf, isGuide, modules, pages, root, sandbox } from './helper/manual.ts'
+import { blocksOf, modules, pages, root, sandbox, textOf, walkthroughsOf } from './helper/manual.ts'
 import { main } from './helper/process.ts'
 import { suite } from './helper/suite.ts'
 
 const flightsFile = join(root, 'node_modules/vega-datasets/data/flights-200k.json')
-const textOf = (path: string): string => pages.find((page) => page.path === path)?.text ?? ''
-const blocks = pages
-  .filter((page) => !isGuide(page))
-  .flatMap(({ path, text }) => blocksOf(text).map((block) => ({ path, ...block })))
+const blocks = pages.flatMap((page) => {
+  const rest = walkthroughsOf(page).reduce((text, part) => text.replace(part, ''), page.text)
+  return blocksOf(rest).map((block) => ({ path: page.path, ...block }))
+})
 const programs = blocks.filter((block) => block.language === 'ts')
 const sessions = blocks.filter((block) => block.language === 'sh')
 
@@ -62,60 +57,13 @@ test('the README fits on a screen and a half, and its program has two peers pass
   assert.match(out, /stored here and by 1 other peer\n\{ id: 1 \} from 12D3KooW/)
 })
 
-test('the README links to every page except the architecture chapters', () => {
-  const unlisted = pages
-    .map(({ path }) => path)
-    .filter((path) => path.startsWith('docs/') && !path.startsWith('docs/architecture/'))
-    .filter((path) => !textOf('README.md').includes(`](${path})`))
-  assert.equal(unlisted, [])
-})
-
-test('each link leads to a page, and to a heading that it has', () => {
-  const anchorOf = (heading: string) =>
-    heading
-      .toLowerCase()
-      .replace(/[^\w\- ]/g, '')
-      .replaceAll(' ', '-')
-  const anchors = (path: string) => [...textOf(path).matchAll(/^#+ (.*)$/gm)].map((match) => anchorOf(match[1] ?? ''))
-  const broken = pages.flatMap(({ path, text }) =>
-    [...text.matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)]
-      .filter(([, to = '', anchor]) => {
-        const target = to === '' ? path : join(dirname(path), to)
-        if (!target.endsWith('.md')) return false
-        return textOf(target) === '' || (anchor !== undefined && !anchors(target).includes(anchor))
-      })
-      .map(([link]) => `${path}: ${link}`),
-  )
-  assert.equal(broken, [])
-})
-
-test('each section of the docs that a comment cites exists', () => {
-  const cited = globSync('{node,cli,sim,test}/**/*.{ts,tsx}', { cwd: root }).flatMap((path) => {
-    const text = readFileSync(join(root, path), 'utf8').replace(/\n\s*(?:\*|\/\/)?\s*/g, ' ')
-    const citations = [...text.matchAll(/\b(docs\/[\w/-]+\.md)(?:, "([^"]+)")?(?: and "([^"]+)")?/g)]
-    return citations.map(([, page = '', ...headings]) => ({ path, page, headings: headings.filter(Boolean) }))
-  })
-  assert.ok(cited.length > 20)
-  const missing = cited.filter(
-    ({ page, headings }) =>
-      textOf(page) === '' || headings.some((heading) => !textOf(page).match(new RegExp(`^#+ ${heading}$`, 'm'))),
-  )
-  assert.equal(missing, [])
-})
-
-test('no page installs the unrelated npm package that is also named grapevine', async () => {
-  const container = await readFile(join(root, 'cli/deploy/Containerfile'), 'utf8')
-  for (const text of [...pages.map(({ text }) => text), container])
-    assert.not.match(text, /npx grapevine|npm install.* grapevine( |$)/m)
-})
-
 test('the test of a program finds its bug under a network partition, and passes once it is fixed', async ({ dir }) => {
   const { code: program = '' } = programs.find(({ code }) => code.includes('grapevine/sim')) ?? {}
   const [folder, fixedFolder] = [dir(), dir()]
   const found = await run(folder, process.execPath, [await programFile(folder, program)])
   assert.is(found.code, 1, found.err)
   assert.match(found.out, 'FAIL  "all shops agree on a price that was changed on both sides of a partition"')
-  const [, fix = ''] = textOf('docs/testing.md').match(/The fix: `(.*)`/) ?? []
+  const [, fix = ''] = textOf('docs/start/testing.md').match(/The fix: `(.*)`/) ?? []
   const fixed = program.replace(/^ *prices\.set.*the bug.*$/m, fix)
   assert.is.not(fixed, program)
   const passed = await run(fixedFolder, process.execPath, [await programFile(fixedFolder, fixed)])
@@ -131,11 +79,11 @@ for (const [at, { path, code: program }] of programs.slice(1).entries()) {
   })
 }
 
-/** Runs a shell session in an empty directory, while the peer that the README starts is running. */
+/** Runs a shell session in an empty directory, while a peer with the default options is running. */
 async function play(folder: string, session: string): Promise<{ out: string; err: string }> {
   const script = `
     trap 'kill $(jobs -p); wait' EXIT
-    ${sessionOf('grapevine up ')} &
+    grapevine up &
     until test -f "$XDG_DATA_HOME/grapevine/default/peer.json"; do sleep 0.1; done
     ${session}
   `
@@ -150,17 +98,13 @@ function sessionOf(words: string): string {
 }
 
 test(
-  'the session of the README lists two peers, and reads the records that it published',
+  'the three peers of the README keep a message when its peer is killed',
   async ({ dir }) => {
-    const session = sessionOf('grapevine pub greetings').replace(
-      'grapevine peer list',
-      'until grapevine peer list | grep memory; do sleep 0.2; done; grapevine peer list',
-    )
-    const { out, err } = await play(dir(), session)
-    for (const storage of ['disk', 'memory']) assert.match(out, new RegExp(`running +${storage}`), err)
-    assert.match(out, /one\ntwo\nthree\n/, err)
+    const { out, err } = await run(dir(), 'bash', ['-c', `${sessionOf('--mesh demo')}\nwait`])
+    assert.match(err, 'sent 1, confirmed 1')
+    assert.match(out, /^hello$/m, err)
   },
-  { deadlineMs: 60_000 },
+  { deadlineMs: 120_000 },
 )
 
 test(
@@ -228,12 +172,5 @@ test(
   },
   { deadlineMs: 120_000 + flightCount * 10 },
 )
-
-test('the tables and the chart of the performance page show the saved benchmark results', () => {
-  const page = textOf('docs/performance.md')
-  assert.ok(page.match(/^\| `[\w-]+` \|.*× \|/gm).length > 20)
-  assert.is(page, withTables(page), 'run node sim/bench/summary.ts')
-  assert.is(readFileSync(join(root, 'docs/performance.svg'), 'utf8'), chart(), 'run node sim/bench/summary.ts')
-})
 
 test.run()

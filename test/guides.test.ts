@@ -1,5 +1,5 @@
 /**
- * Plays the tutorial and each guide as a reader does: all blocks in order, in one shell, in an empty directory.
+ * Plays each walkthrough of the manual as a reader does: all blocks in order, in one shell, in an empty directory.
  * - A block below a paragraph that says "Save … as `NAME`:" is written to the file NAME.
  * - An `sh` block is run. If a `text` block follows, the whole output must match it. Otherwise no command may fail.
  * - An `sh` block below a paragraph that says "Repeat … until" is run again until its output matches.
@@ -15,7 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { freePort } from '../sim/bench/systems/daemon.ts'
 import { stretched } from '../sim/real/chaos/until.ts'
-import { type Block, blocksOf, isGuide, modules, pages, sandbox } from './helper/manual.ts'
+import { type Block, blocksOf, modules, pages, sandbox, walkthroughsOf } from './helper/manual.ts'
 import { main } from './helper/process.ts'
 import { suite, type TestTools } from './helper/suite.ts'
 import { until } from './helper/until.ts'
@@ -39,9 +39,16 @@ const portPattern = /(?<=127\.0\.0\.1:|localhost:|\/tcp\/)\d+/g
 const jobNotice = /^.*: line \d+: +\d+ Killed .*\n/gm
 
 const test = suite('guides')
-const guides = pages.filter(isGuide)
+const guides = pages.flatMap((page) =>
+  walkthroughsOf(page).map((text) => ({
+    path: page.path,
+    title: /^#+ (.*)/.exec(text)[1],
+    // Empty lines stand for the text above, so that a failure names its line in the page.
+    text: page.text.slice(0, page.text.indexOf(text)).replace(/.+/g, '') + text,
+  })),
+)
 
-test('the tutorial and the guides are found', () => assert.ok(guides.length >= 9))
+test('the walkthroughs are found', () => assert.ok(guides.length >= 11))
 
 test('expected output matches whole lines, apart from ellipses and column widths', () => {
   assert.ok(matches('a (x1)   running\nb\nc\nend\n', 'a (…)  running\n…\nend\n'))
@@ -56,9 +63,9 @@ const runnable = guides.filter(({ text }) => hasBoto || !text.includes('import b
 for (const { path } of guides.filter((guide) => !runnable.includes(guide)))
   test.skip(`${path} works as written`, 'python3 with boto3 is not here')
 
-for (const { path, text } of runnable)
+for (const { path, title, text } of runnable)
   test(
-    `${path} works as written, and cleans up`,
+    `${path}: "${title}" works as written, and cleans up`,
     async (tools) => {
       const shell = startShell(tools)
       const blocks = blocksOf(await withFreePorts(text))

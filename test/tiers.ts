@@ -87,7 +87,8 @@ export function select(root: string, args: readonly string[]): Selection {
   }
   const named = args.flatMap((arg) => {
     const meant = all.filter((path) => isMeant(arg, path))
-    if (meant.length === 0) throw new Error(`${arg} is neither a tier nor a path with tests: see docs/contributing.md`)
+    if (meant.length === 0)
+      throw new Error(`${arg} is neither a tier nor a path with tests: see docs/internals/contributing.md`)
     return meant
   })
   const files = [...new Set(named)].sort()

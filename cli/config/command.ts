@@ -1,7 +1,7 @@
 /**
  * Options come from the command line, else from the environment, else from the configuration file. The environment
  * and the file only set defaults: their values never conflict with the command line, and never extend its lists.
- * See docs/configuration.md.
+ * See docs/reference/configuration.md.
  */
 import { Command, type Option } from 'commander'
 import { Environment } from './environment.ts'

@@ -1,4 +1,4 @@
-/** The options of `grapevine queue create` and `set` for the rules of a queue. See docs/queues.md. */
+/** The options of `grapevine queue create` and `set` for the rules of a queue. See docs/concepts/queues.md. */
 import type { Command } from 'commander'
 import type { QueueRules, QueueRulesChange } from '../../node/index.ts'
 import { period } from '../argument.ts'

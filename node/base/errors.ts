@@ -8,6 +8,7 @@ export interface ErrorData {
   InvalidSelector: { selector: string; position: number }
   /** A topic name has invalid characters or an invalid length, or a pattern was given in place of a single topic. */
   InvalidTopic: { topic: string }
+  /** A record exceeds a size limit, and was not stored. */
   RecordTooLarge: { bytes: number; limitBytes: number }
   /** The topic's codec cannot encode or decode a value. */
   CodecFailed: { codec: string }
@@ -49,6 +50,7 @@ export interface ErrorData {
   ListenFailed: { addresses: string[] }
   /** Listening beyond the loopback interface requires a cluster secret (`mesh`) or the option `open`. */
   MeshOpen: { address: string }
+  /** The peer is closed, or is shutting down. */
   PeerClosed: Record<string, never>
   /** The peer that used this data directory was removed from the cluster, and cannot start again. */
   PeerRemoved: { folder: string }
@@ -135,13 +137,17 @@ export interface ErrorData {
   InvalidSchema: { reason: string }
   /** The schema breaks the compatibility level of the subject. */
   IncompatibleSchema: { subject: string; reasons: string[] }
+  /** The schema registry has no such subject, version or schema. */
   NoSchema: { subject: string; missing: 'subject' | 'version' | 'schema' }
   /** The version is still in use, the subject's mode forbids the change, or a limit is reached. */
   SchemaRefused: { subject: string; reason: 'referenced' | 'required' | 'mode' | 'taken' | 'full'; version?: number }
   /** The value does not fit the required schema, and was not stored. `field` is empty for the value as a whole. */
   SchemaViolation: { name: string; field: string; reason: string }
+  /** No peer responds to the requests of this topic. */
   NoResponders: { topic: string }
+  /** Too many requests of this topic are waiting for a response. */
   TooManyRequests: { topic: string; limit: number }
+  /** No response arrived in time. A responder may have handled the request. */
   RequestTimeout: { topic: string; timeoutMs: number }
   /** The request handler on the peer `by` threw an error. `reason` describes that error. */
   RequestFailed: { topic: string; by: string; reason: string }
@@ -149,6 +155,7 @@ export interface ErrorData {
   ApiFailed: { status: number }
 }
 
+/** The `code` of a `GrapevineError`. */
 export type ErrorCode = keyof ErrorData
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Collects the limits of all modules. The comment on each limit says what the limit protects, and what happens when it
  * is reached. "Guess" marks a value that is not based on a measurement. If a limit pauses work or loses data, the peer
- * reports that to the user: see docs/troubleshooting.md.
+ * reports that to the user: see docs/operate/troubleshooting.md.
  */
 
 import { amqp10Limits } from './limits/amqp10.ts'
@@ -31,6 +31,7 @@ import { syncLimits } from './limits/sync.ts'
 import { tenantLimits } from './limits/tenant.ts'
 import { topicLimits } from './limits/topic.ts'
 
+/** The limits, timeouts and defaults of a peer, by name. */
 export const limits = {
   ...topicLimits,
   ...storeLimits,

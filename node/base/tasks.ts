@@ -1,6 +1,6 @@
 /**
  * Owns the work that no caller awaits. Each peer has one owner, `clock.tasks`, which reports unexpected errors and is
- * awaited when the peer closes. See docs/contributing.md, "Promises and errors".
+ * awaited when the peer closes. See docs/internals/contributing.md, "Promises and errors".
  */
 import { closedError, type ErrorCode } from './errors.ts'
 import { limits } from './limits.ts'

@@ -1,6 +1,7 @@
 /**
  * Kafka's access control lists. Each ACL is the registry entry `acl/HASH`, and applies only to Kafka's connections.
- * An ACL that denies overrides both the ACLs that allow and the user's permissions. See docs/kafka.md, "ACLs".
+ * An ACL that denies overrides both the ACLs that allow and the user's permissions. See docs/protocols/kafka.md,
+ * "ACLs".
  */
 import { createHash } from 'node:crypto'
 import { isIPv6, SocketAddress } from 'node:net'

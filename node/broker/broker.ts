@@ -1,6 +1,6 @@
 /**
  * The interface between the gateways and the rest of the peer (the core). A gateway translates bytes, names and errors,
- * and the core decides what happens to a message. See docs/architecture/protocols.md, "Protocols and their contract".
+ * and the core decides what happens to a message. See docs/internals/gateways.md, "The contract with the core".
  *
  * - `scope.ts` gives one client access to one namespace, and checks names and permissions.
  * - `queue-catalog.ts` finds and declares queues, and `queue.ts` has the operations on one queue.

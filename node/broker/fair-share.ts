@@ -1,7 +1,7 @@
 /**
  * Slows the heaviest publishers while the peer is overloaded, so that heartbeats, deliveries and other namespaces keep
  * their turn. One rate limits the namespace that floods the peer, and a multiple of it the others. It falls while the
- * peer is overloaded, and rises otherwise. The state is local. See docs/tenants.md, "Floods".
+ * peer is overloaded, and rises otherwise. The state is local. See docs/operate/security.md, "Floods".
  */
 import { limits } from '../base/limits.ts'
 import type { Clock, Ports, Timer } from '../base/ports.ts'

@@ -1,6 +1,6 @@
 /**
  * One client's access to the shared groups and the registered producers of one partition. The permission to read the
- * log allows everything that concerns its groups, as in Pulsar. See docs/architecture/log-sharing.md.
+ * log allows everything that concerns its groups, as in Pulsar. See docs/internals/logs.md.
  */
 
 import type { TopicName } from '../base/types.ts'

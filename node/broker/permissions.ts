@@ -1,4 +1,7 @@
-/** The interface for checking which queues and exchanges a user may configure, write and read. See docs/users.md. */
+/**
+ * The interface for checking which queues and exchanges a user may configure, write and read. See
+ * docs/operate/security.md.
+ */
 import type { Rulings } from './acls.ts'
 
 /** `configure` allows declaring and deleting, `write` allows sending, and `read` allows receiving and purging. */

@@ -1,4 +1,6 @@
-/** The quota of each namespace, which is stored in the registry entry `quota/NAMESPACE`. See docs/users.md. */
+/**
+ * The quota of each namespace, which is stored in the registry entry `quota/NAMESPACE`. See docs/operate/security.md.
+ */
 import { z } from 'zod'
 import type { Quota } from '../base/types.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../cluster/registry/kind.ts'

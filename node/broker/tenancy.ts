@@ -1,6 +1,6 @@
 /**
  * This peer's in-memory view of the tenants and of all quotas. The registry entry `tenant/NAME` has the administrators
- * and the quota of a tenant. `tenants.ts` changes tenants. See docs/tenants.md.
+ * and the quota of a tenant. `tenants.ts` changes tenants. See docs/operate/security.md.
  */
 import { z } from 'zod'
 import type { Quota } from '../base/types.ts'

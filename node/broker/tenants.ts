@@ -1,6 +1,6 @@
 /**
  * Lists, creates, configures and deletes the tenants of the cluster. Like a namespace, a tenant exists without being
- * created while it has contents. `tenancy.ts` looks tenants up. See docs/tenants.md.
+ * created while it has contents. `tenancy.ts` looks tenants up. See docs/operate/security.md.
  */
 import { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'

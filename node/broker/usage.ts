@@ -1,6 +1,6 @@
 /**
  * Measures how much of their quotas on rate and storage the namespaces and tenants use. The rate is counted on each
- * peer alone. The storage is the largest amount that any one peer stores. See docs/tenants.md, "Quotas".
+ * peer alone. The storage is the largest amount that any one peer stores. See docs/operate/security.md, "Quotas".
  */
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'

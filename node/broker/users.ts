@@ -1,4 +1,4 @@
-/** Creates, changes and deletes the users of the cluster. `accounts.ts` looks them up. See docs/users.md. */
+/** Creates, changes and deletes the users of the cluster. `accounts.ts` looks them up. See docs/operate/security.md. */
 import { z } from 'zod'
 import { closedError, GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'

@@ -1,6 +1,6 @@
 /**
  * Sends the acknowledgements of a named subscription. If the connection is lost before the peer confirms one, it is
- * sent again when the peer redelivers that record. See docs/architecture/protocols.md, "Local API and client".
+ * sent again when the peer redelivers that record. See docs/internals/gateways.md, "Local API and client".
  */
 
 import { awaitedElsewhere } from '../base/tasks.ts'

@@ -1,6 +1,5 @@
 /**
- * Implements `Peer` as a client of a peer in another process. See docs/architecture/protocols.md, "Local API and
- * client".
+ * Implements `Peer` as a client of a peer in another process. See docs/internals/gateways.md, "Local API and client".
  */
 
 import type { Readable } from 'node:stream'
@@ -85,6 +84,7 @@ import { remoteSubjects } from './subjects.ts'
 import { runTask } from './tasks.ts'
 import { publishing, RemoteTopic } from './topic.ts'
 
+/** The options of `connectPeer()`, for a login with the peer's token. */
 export interface ConnectOptions extends LinkOptions, Pick<ApiAccess, 'api' | 'ca'> {
   /** The content of the file `token` in the peer's data directory. */
   token: string

@@ -1,6 +1,5 @@
 /**
- * Implements a consumer of a group or queue over the local API. See docs/architecture/protocols.md, "Local API and
- * client".
+ * Implements a consumer of a group or queue over the local API. See docs/internals/gateways.md, "Local API and client".
  */
 
 import { z } from 'zod'

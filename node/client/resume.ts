@@ -1,6 +1,5 @@
 /**
- * Determines where a subscription resumes after a reconnect. See docs/architecture/protocols.md, "Local API and
- * client".
+ * Determines where a subscription resumes after a reconnect. See docs/internals/gateways.md, "Local API and client".
  */
 
 import { limits } from '../base/limits.ts'

@@ -21,6 +21,7 @@ const addressList = z.array(z.string()).min(1).max(limits.addressesPerCardMax)
 const shape = z.object({ a: addressList, s: z.string() })
 const ticketShape = z.object({ a: addressList, t: z.string().regex(/^[\w-]{43}$/) })
 
+/** Returns the text of an invite, which the option `join` accepts. */
 export function encodeInvite({ addresses, secret, ticket }: Invite): string {
   const a = addresses.slice(0, limits.addressesPerCardMax)
   const json = JSON.stringify(ticket === undefined ? { a, s: secret } : { a, t: ticket })

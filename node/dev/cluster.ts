@@ -1,5 +1,5 @@
 /**
- * Runs an isolated cluster in this process, for development and tests. See docs/development.md.
+ * Runs an isolated cluster in this process, for development and tests. See docs/start/development.md.
  *
  * - `plan.ts` chooses the ports, and `member.ts` opens them for one peer.
  * - `reset.ts` empties the cluster, and `chaos/` injects faults.
@@ -25,6 +25,7 @@ import { type DevOptions, planOf } from './options.ts'
 import { variablesOf } from './plan.ts'
 import { empty } from './reset.ts'
 
+/** The running cluster of `startCluster()`. */
 export interface DevCluster extends AsyncDisposable {
   /** The connection strings, such as `AMQP_URL`, and the variables that lead `grapevine` commands to the cluster. */
   readonly env: Readonly<Record<string, string>>

@@ -6,6 +6,7 @@ import { type Protocol, ports } from '../serve.ts'
 import { type ChaosEvent, type Fault, faults } from './chaos/dice.ts'
 import type { Plan } from './plan.ts'
 
+/** The options of `startCluster()`. */
 export interface DevOptions {
   /** The number of peers. Default: 1. */
   peers?: number | undefined

@@ -1,6 +1,6 @@
 /**
  * The interface through which a gateway reaches the core of a peer in the same process.
- * See docs/architecture/protocols.md, "Protocols and their contract".
+ * See docs/internals/gateways.md, "The contract with the core".
  */
 
 import { GrapevineError } from '../base/errors.ts'

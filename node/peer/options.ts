@@ -13,6 +13,7 @@ import { type DnsName, parseDnsName } from '../network/host/dns-discovery.ts'
 
 type LogLevel = 'silent' | 'fatal' | 'error' | 'warn' | 'info' | 'debug' | 'trace'
 
+/** The options of `createPeer()`. */
 export interface PeerOptions {
   /**
    * The data directory, which is created if it does not exist. With `null` (default), the peer holds its records in

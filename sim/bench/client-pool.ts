@@ -10,7 +10,10 @@ import { loadSystem, type SystemName } from './systems/all.ts'
 import type { Server, Use } from './systems/system.ts'
 
 const script = join(import.meta.dirname, 'client.ts')
-/** The flags that docs/javascript-api.md recommends for busy applications. The clients of all systems use them. */
+/**
+ * The flags that docs/reference/javascript-api.md recommends for busy applications. The clients of all systems use
+ * them.
+ */
 export const nodeFlags = [
   '--heap-growing-percent=60',
   '--external-memory-accounted-in-global-limit',

@@ -1,7 +1,7 @@
 /**
  * Measures the time from a cold start to a confirmed message on five protocols, and the memory then. Compares
  * `grapevine dev` with five brokers that start together. Usage: `node sim/bench/dev.ts [ROUNDS=3]`, after
- * `npm run build`. See docs/performance.md, "Development and CI".
+ * `npm run build`. See docs/reference/performance.md, "Development and CI".
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,7 +23,8 @@ import { elasticMq } from './systems/sqs.ts'
 import type { Server } from './systems/system.ts'
 
 for (const system of ['KAFKA', 'ELASTICMQ', 'ACTIVEMQ', 'PULSAR'])
-  if (!process.env[`${system}_CLASSPATH`]) throw new Error(`Set ${system}_CLASSPATH, as docs/performance.md describes.`)
+  if (!process.env[`${system}_CLASSPATH`])
+    throw new Error(`Set ${system}_CLASSPATH, as docs/reference/performance.md describes.`)
 
 const pulsarProgram = `import pulsar, sys
 print('ready', flush=True)

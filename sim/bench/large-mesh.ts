@@ -1,5 +1,5 @@
 /**
- * Measures what one peer costs in simulated meshes of growing size. See docs/performance.md, "Large meshes".
+ * Measures what one peer costs in simulated meshes of growing size. See docs/reference/performance.md, "Large meshes".
  *
  *   node --expose-gc --max-old-space-size=9000 --max-semi-space-size=128 \
  *     --external-memory-accounted-in-global-limit sim/bench/large-mesh.ts [PEERS...]

@@ -1,4 +1,4 @@
-/** Entry point of `npm run bench`. See docs/performance.md, "Measure it yourself". */
+/** Entry point of `npm run bench`. See docs/reference/performance.md, "Measure it yourself". */
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { type Comparison, compare, comparedText } from './compare.ts'

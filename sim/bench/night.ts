@@ -1,6 +1,6 @@
 /**
  * Puts three peers through a bad night, with clients of all protocols. Usage: `node sim/bench/night.ts
- * overload|full-disk|soak [MINUTES] [CLIENT,...]`. See docs/performance.md, "Overload".
+ * overload|full-disk|soak [MINUTES] [CLIENT,...]`. See docs/reference/performance.md, "Overload".
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 /**
- * Turns the saved results in `kept.json` into the tables and the chart of docs/performance.md.
+ * Turns the saved results in `kept.json` into the tables and the chart of docs/reference/performance.md.
  * Run `node sim/bench/summary.ts` after saving new results.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -127,7 +127,7 @@ export function chart(): string {
 }
 
 if (import.meta.main) {
-  const page = join(import.meta.dirname, '../../docs/performance.md')
+  const page = join(import.meta.dirname, '../../docs/reference/performance.md')
   writeFileSync(page, withTables(readFileSync(page, 'utf8')))
   writeFileSync(page.replace(/md$/, 'svg'), chart())
 }

@@ -1,7 +1,7 @@
 /**
  * Measures how much of its throughput one tenant keeps while another tenant floods the same peer.
- * Usage: `node sim/bench/tenants.ts [SECONDS]`. See docs/performance.md, "Overload". Exits with 1 if the tenant keeps
- * less than half.
+ * Usage: `node sim/bench/tenants.ts [SECONDS]`. See docs/reference/performance.md, "Overload". Exits with 1 if the
+ * tenant keeps less than half.
  */
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,6 +1,7 @@
 /** Counts what the judges have judged. A run that passes proves nothing about the cases that were excused. */
 import type { PromiseName } from './judge.ts'
 
+/** The cases that one check has judged, and the cases that it has excused, by reason. */
 export interface Coverage {
   promise: PromiseName
   /** The cases, and the property that they must have. */

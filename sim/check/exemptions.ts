@@ -1,7 +1,7 @@
 /**
  * Some guarantees of consumer groups hold only while the cluster is connected. This file finds the periods in which a
- * group is exempt from them. The exemptions are numbered as in docs/architecture/simulator.md, "How the simulator
- * judges groups". For a quorum group, only exemptions 1 to 4 and 7 apply.
+ * group is exempt from them. The exemptions are numbered as in docs/internals/simulator.md, "Exemptions for groups".
+ * For a quorum group, only exemptions 1 to 4 and 7 apply.
  */
 
 import { never } from '../disks/history.ts'

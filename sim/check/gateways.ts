@@ -1,7 +1,7 @@
 /**
  * Checks G7 for AMQP and SQS clients. Every confirmed message is delivered, or becomes a dead letter for a valid
  * reason. No consumer stalls while it has prefetch capacity left.
- * See docs/architecture/simulator.md, "How the simulator judges gateways".
+ * See docs/internals/simulator.md, "Workloads".
  */
 
 import { markOf } from '../disks/history.ts'

@@ -1,6 +1,6 @@
 /**
  * Types and helpers for the judges. A judge checks one guarantee against the history of a run.
- * See docs/architecture/simulator.md, "How the simulator judges a run".
+ * See docs/internals/simulator.md, "Judges".
  */
 
 import type { Entry } from '../../node/cluster/registry/entry.ts'
@@ -36,6 +36,7 @@ export type PromiseName =
   | 'crash'
   | 'expected'
 
+/** A broken guarantee. */
 export interface Violation {
   promise: PromiseName
   at: number

@@ -1,6 +1,6 @@
 /**
  * Checks G9 for Kafka clients. `kafka/history.ts` reports contradictions as they happen, and this judge adds the checks
- * that need the whole history. See docs/architecture/simulator.md, "How the simulator judges Kafka".
+ * that need the whole history. See docs/internals/simulator.md, "Workloads".
  */
 
 import { calmFrom } from '../workload/kafka/client.ts'

@@ -1,6 +1,6 @@
 /**
  * Checks G2 for MQTT clients with persistent sessions: every confirmed message arrives, and with QoS 2 only once.
- * See docs/architecture/simulator.md, "How the simulator judges MQTT".
+ * See docs/internals/simulator.md, "Workloads".
  */
 
 import { markOf } from '../disks/history.ts'

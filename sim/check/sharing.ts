@@ -1,4 +1,4 @@
-/** Checks G7 for shared groups. See docs/architecture/simulator.md, "How the simulator judges shared groups". */
+/** Checks G7 for shared groups. See docs/internals/simulator.md, "Workloads". */
 
 import type { PeerPlan } from '../plan.ts'
 import { sharingGroups, sharingLog } from '../workload/work/history.ts'

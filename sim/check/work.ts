@@ -1,6 +1,6 @@
 /**
  * Checks G7 for selectors, sticky groups and atomic commits.
- * See docs/architecture/simulator.md, "How the simulator judges selectors and commits".
+ * See docs/internals/simulator.md, "Workloads".
  */
 
 import { markOf } from '../disks/history.ts'

@@ -177,10 +177,13 @@ export const faults = {
   router: routerRestart,
 }
 
+/** The name of a fault of the simulator. */
 export type FaultKind = keyof typeof faults
+/** One of `realKinds`. */
 export type RealKind = { [K in FaultKind]: (typeof faults)[K]['flags']['real'] extends true ? K : never }[FaultKind]
 type FieldsOf<K extends FaultKind> = (typeof faults)[K] extends Entry<infer Fields> ? Fields : never
 
+/** A fault with its start and its duration. */
 export type FaultEvent = {
   [K in FaultKind]: { kind: K; at: number; forMs: number } & FieldsOf<K>
 }[FaultKind]
@@ -207,8 +210,11 @@ export const firstKinds: readonly FaultKind[] = [
   'fulldisk',
   'churn',
 ]
+/** The faults that a `Wish` can name. */
 export const faultKinds: readonly FaultKind[] = [...new Set([...firstKinds, ...kindsWith(() => true)])]
+/** The faults that also work with real processes. */
 export const realKinds = kindsWith(({ real }) => real) as readonly RealKind[]
+/** The faults that can destroy data on a disk. */
 export const losesData: ReadonlySet<FaultKind> = new Set(kindsWith((flags) => flags.losesData))
 
 export function kindsWith(test: (flags: Flags) => boolean): FaultKind[] {

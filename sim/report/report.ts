@@ -14,6 +14,7 @@ export interface ReportContext {
   others?: readonly { seed: number; ok: boolean }[]
 }
 
+/** Returns the report of a run as an HTML page. */
 export function reportHtml(result: RunResult, context: ReportContext): string {
   const { timeline, ...figures } = result
   const data = {

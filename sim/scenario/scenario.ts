@@ -11,12 +11,14 @@ import { NoSuchPeer, planOf } from './compile.ts'
 import { holds } from './measure.ts'
 import { type Expectable, type ScenarioText, scenarioShape } from './shape.ts'
 
+/** The result of `loadScenario()`. */
 export interface Scenario {
   about: string
   plan: Plan
   judge(stats: Stats, at: number): Violation[]
 }
 
+/** A mistake in a scenario file, with its line. */
 export class ScenarioError extends Error {
   readonly file: string
   readonly line: number

@@ -80,6 +80,7 @@ export interface StoryHooks {
   fail(error: unknown): void
 }
 
+/** A peer in a simulation. It has all methods of a `Peer`, and methods that inject faults. */
 export class SimulatedPeer implements Peer {
   readonly name: string
   readonly #host: SimPeer

@@ -20,6 +20,7 @@ export interface SimulatedPeerOptions
   driftPerMille?: number
 }
 
+/** The options of `simulate()`. */
 export interface SimulateOptions<N extends number> {
   /** The number of peers, or a list with the options of each peer. Default: 3. */
   peers?: N | readonly SimulatedPeerOptions[]

@@ -10,6 +10,7 @@ export type Peers<N extends number> = number extends N ? SimulatedPeer[] : Tuple
 
 const friendsWanted = 3
 
+/** The peers, the network and the virtual time of a simulation. */
 export class SimulatedWorld<N extends number = number> {
   /** The peers, in the order in which they were added. The initial peers are already running and connected. */
   readonly peers: Peers<N>

@@ -1,4 +1,4 @@
-/** A simulated disk that fails in the ways real disks do. See docs/architecture/simulator.md, "The simulated world". */
+/** A simulated disk that fails in the ways real disks do. See docs/internals/simulator.md, "The simulated world". */
 import type { Disk, DiskFile, DiskRoom } from '../../node/base/ports.ts'
 import { aheadMax, FileContent } from './file-content.ts'
 import type { Rng } from './random.ts'

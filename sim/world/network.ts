@@ -1,4 +1,4 @@
-/** An in-memory libp2p transport that behaves like TCP. See docs/architecture/simulator.md, "The simulated world". */
+/** An in-memory libp2p transport that behaves like TCP. See docs/internals/simulator.md, "The simulated world". */
 
 import type {
   Connection,
@@ -17,6 +17,7 @@ import type { Actor, VirtualTime, VirtualTimer } from './time.ts'
 /** TCP's initial timeout before it retries a connection attempt, as on Linux. The timeout doubles with each retry. */
 const firstCallMs = 1_000
 
+/** One direction of a simulated link. */
 export interface LinkQuality {
   delayMs: number
   jitterMs: number

@@ -1,6 +1,6 @@
 /**
  * Virtual time. Replaces the global timers and clocks, and advances time by jumping from one timer to the next.
- * See docs/architecture/simulator.md, "The simulated world".
+ * See docs/internals/simulator.md, "The simulated world".
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { TimerHeap } from './heap.ts'

@@ -10,7 +10,7 @@ test(
   'the session of the manual backs up and restores a peer, and mistakes are named',
   async (tools) => {
     const here = new Neighbourhood(tools)
-    const manual = readFileSync(join(import.meta.dirname, '../../docs/backup.md'), 'utf8')
+    const manual = readFileSync(join(import.meta.dirname, '../../docs/operate/backup.md'), 'utf8')
     const session = [...manual.matchAll(/^grapevine (.*?) +#/gm)].map(([, words = '']) => words.split(' '))
     const [backup = [], check = [], restore = []] = session
     const peer = await here.up('only', ['--no-discovery'])

@@ -1,6 +1,6 @@
 /**
  * The differential test: plays scenarios on a RabbitMQ cluster of three nodes and on three peers, and compares them.
- * See docs/contributing.md, "Comparing with real brokers".
+ * See docs/internals/contributing.md, "Comparing with real brokers".
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-/** A short run of `sim/real/hosts/main.ts`; docs/testing.md says how to start long ones. */
+/** A short run of `sim/real/hosts/main.ts`; docs/internals/contributing.md says how to start long ones. */
 import * as assert from 'uvu/assert'
 import { whyNoNetworks } from '../../sim/real/hosts/network.ts'
 import { runHosts } from '../../sim/real/hosts/run.ts'

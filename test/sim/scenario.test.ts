@@ -34,7 +34,7 @@ test('an example is found from every folder by the name that the manual has', ({
 })
 
 test('the example in the manual is right', () => {
-  const page = readFileSync(join(folder, '../../docs/simulator.md'), 'utf8')
+  const page = readFileSync(join(folder, '../../docs/internals/simulator.md'), 'utf8')
   const [, text = ''] = /```yaml\n(.*?)```/s.exec(page) ?? []
   assert.is(parseScenario(text).plan.timeline.length, 2)
 })

@@ -2,6 +2,7 @@
 import { MiB, second } from './units.ts'
 
 export const coordinatorLimits = {
+  /** The groups of the cluster, and the members of one group. */
   coordinatorGroupsMax: 100_000,
   coordinatorMembersMax: 2_000,
   /** The size of one group's member data, of its assignment, or of one transaction. Each is stored in one record. */

@@ -1,4 +1,4 @@
-/** Limits for relays, hole punching and WebSocket connections. See docs/architecture/internet.md. */
+/** Limits for relays, hole punching and WebSocket connections. See docs/internals/mesh.md. */
 import { KiB, MiB, second } from './units.ts'
 
 export const relayLimits = {

@@ -1,6 +1,7 @@
 /** How the partitions of logs are spread over the members. */
 import type { PeerId } from './common.ts'
 
+/** The options of `peer.rebalance()`. */
 export interface RebalanceOptions {
   /** If true, only returns the plan. Default: false. */
   dryRun?: boolean
@@ -17,6 +18,7 @@ export interface PeerLoad {
   bytes: number
 }
 
+/** A change of the peers that store one partition. */
 export interface PartitionMove {
   log: string
   partition: number
@@ -32,6 +34,7 @@ export interface PartitionMove {
   startsAt: number
 }
 
+/** The load of each member, and the moves that even it out. */
 export interface Balance {
   peers: {
     id: PeerId

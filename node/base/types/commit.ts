@@ -1,4 +1,4 @@
-/** The public types of atomic commits and schedules. See docs/commits.md. */
+/** The public types of atomic commits and schedules. See docs/concepts/commits.md. */
 import type { CodecName, Headers } from './common.ts'
 
 /** The first delivery is `delayMs` after the send. With `cron`, a delivery is `delayMs` after each matching time. */
@@ -31,12 +31,14 @@ export interface AddressedMessage {
   dedupId?: string | undefined
 }
 
+/** The sends and acknowledgements of one `peer.commit()`. */
 export interface CommitWork {
   send?: readonly AddressedMessage[] | undefined
   /** The received messages to acknowledge. `topic` is the name of the queue, so you can pass a `QueueRecord`. */
   ack?: readonly { readonly topic: string; readonly receipt: string }[] | undefined
 }
 
+/** A schedule with its destination and its progress. */
 export interface ScheduleSummary extends Schedule, Pick<AddressedMessage, 'queue' | 'exchange' | 'route' | 'subject'> {
   id: string
   /** Missing for the default namespace. `queue` and `exchange` are stored names, which include the namespace. */
@@ -47,6 +49,7 @@ export interface ScheduleSummary extends Schedule, Pick<AddressedMessage, 'queue
   sent: number
 }
 
+/** `peer.schedules`, which sends messages later, once or repeatedly. */
 export interface Schedules {
   /** Stores a message for later, and resolves with the id of its schedule. */
   add(message: AddressedMessage, schedule: Schedule): Promise<string>

@@ -16,6 +16,7 @@ export type TopicName = Branded<string, 'TopicName'>
  */
 export type FeedId = Branded<string, 'FeedId'>
 
+/** The headers of a record, by name. */
 export type Headers = Readonly<Record<string, string>>
 
 /** How values are encoded as bytes: `json` (default), `text` (UTF-8) or `bytes` (unchanged). */

@@ -1,6 +1,7 @@
-/** The public types for definitions. See docs/definitions.md. */
+/** The public types for definitions. See docs/start/definitions.md. */
 import type { Peer } from './peer.ts'
 
+/** The options of `applyDefinitions()`. */
 export interface ApplyOptions {
   peer: Peer
   /** The parsed file, in Grapevine's format or as RabbitMQ exports it. */
@@ -11,6 +12,7 @@ export interface ApplyOptions {
   skipConflicts?: boolean | undefined
 }
 
+/** An object that `applyDefinitions()` creates, changes or skips. */
 export interface DefinitionChange {
   /** The section of the file, such as `queues`. */
   section: string
@@ -23,6 +25,7 @@ export interface DefinitionChange {
   fields?: string[]
 }
 
+/** The result of `applyDefinitions()`. */
 export interface Applied {
   /** Empty for RabbitMQ's format. */
   changes: DefinitionChange[]

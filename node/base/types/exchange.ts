@@ -2,9 +2,10 @@
 import type { CodecName, TopicName } from './common.ts'
 import type { Queue, SendOptions } from './queue.ts'
 
-/** The type of an exchange determines how messages are matched against its bindings. See docs/routing.md. */
+/** The type of an exchange determines how messages are matched against its bindings. See docs/concepts/routing.md. */
 export type ExchangeType = 'direct' | 'fanout' | 'topic' | 'headers' | 'consistent-hash'
 
+/** The settings of an exchange, which all peers share. */
 export interface ExchangeSettings {
   type: ExchangeType
   /** The alternate exchange, which receives the messages that match no binding of this exchange. */
@@ -17,6 +18,7 @@ export interface ExchangeOptions extends Partial<ExchangeSettings> {
   codec?: CodecName
 }
 
+/** The condition under which a binding matches a message. */
 export interface BindOptions {
   /**
    * The binding key, up to 255 bytes. Default: the empty string. Its meaning depends on the type of the exchange:
@@ -42,11 +44,13 @@ export interface ExchangeBinding extends BindOptions {
   route: string
 }
 
+/** An entry of `peer.exchanges()`. */
 export interface ExchangeSummary extends ExchangeSettings {
   name: TopicName
   bindings: ExchangeBinding[]
 }
 
+/** The options of `exchange.publish()`. */
 export interface RouteOptions extends SendOptions {
   /** The routing key, such as `eu.created`, up to 255 bytes. Default: the empty string. */
   route?: string
@@ -61,6 +65,7 @@ export interface RouteOptions extends SendOptions {
   key?: string
 }
 
+/** The confirmation of `exchange.publish()`. */
 export interface Routed {
   /** The number of queues that have stored the message. */
   queues: number

@@ -68,6 +68,7 @@ export interface GroupSettings {
   overflow?: 'drop-head' | 'reject-publish'
 }
 
+/** The options of `consume()`. */
 export interface ConsumeOptions {
   /**
    * The maximum number of unacknowledged records that this consumer holds, including records that your loop has not
@@ -117,6 +118,7 @@ export interface GroupRecord<T> extends Omit<Message<T>, 'ack'> {
   extend(ms: number): Promise<void>
 }
 
+/** A peer that consumes in a group. */
 export interface GroupMember {
   peer: PeerId
   /** The number of slots that the member holds. A slot is a share of the topic's records. */
@@ -135,6 +137,7 @@ export interface GroupSlot {
   lag: number
 }
 
+/** The members, the slots and the backlog of a consumer group. */
 export interface GroupStatus {
   topic: TopicName
   name: string

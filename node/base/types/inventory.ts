@@ -2,6 +2,7 @@
 import type { PeerId } from './common.ts'
 import type { SchemaSummary } from './schema.ts'
 
+/** The options of `peer.inventory()`. */
 export interface InventoryOptions {
   /** Lists only the objects of this namespace. `peers` always covers the whole cluster. */
   namespace?: string | undefined
@@ -20,6 +21,7 @@ export interface ClusterInventory {
   quotas: InventoryQuota[]
 }
 
+/** The fields that the objects of the inventory share. */
 export interface InventoryItem {
   namespace: string
   /** The name within the namespace. */
@@ -39,6 +41,7 @@ export interface InventoryRates {
   acknowledged: number
 }
 
+/** A consumer, with the peer to which it is connected. */
 export interface InventoryConsumer {
   /** The peer that the consumer is connected to. */
   peer: PeerId
@@ -53,6 +56,7 @@ export interface InventoryConsumer {
   unacknowledged?: number | undefined
 }
 
+/** A queue with its backlog, rates and consumers. */
 export interface InventoryQueue extends InventoryItem {
   /** The name with the namespace's prefix, as `Peer.queue` takes it. */
   storedName: string
@@ -79,6 +83,7 @@ export interface InventoryQueue extends InventoryItem {
   consumers: InventoryConsumer[]
 }
 
+/** A log, summed over its partitions. */
 export interface InventoryLog extends InventoryItem {
   storedName: string
   partitions: number
@@ -93,6 +98,7 @@ export interface InventoryLog extends InventoryItem {
   rates: InventoryRates
 }
 
+/** A group or a named subscription, with its backlog in one topic or log. */
 export interface InventorySubscription extends InventoryItem {
   /** `group` and `subscription` read a topic. `log-group` includes Kafka's groups and Pulsar's subscriptions. */
   kind: 'group' | 'subscription' | 'log-group'
@@ -121,6 +127,7 @@ export interface InventorySession extends InventoryItem {
   inFlight: number
 }
 
+/** A client's connection to one of the peers. */
 export interface InventoryConnection {
   peer: PeerId
   /** Both ends of the connection. */
@@ -137,6 +144,7 @@ export interface InventoryConnection {
   client: Record<string, string>
 }
 
+/** The use of one limit of a namespace or tenant. */
 export interface InventoryQuota {
   kind: 'namespace' | 'tenant'
   name: string

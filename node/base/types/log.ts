@@ -3,6 +3,7 @@ import type { CodecName, Headers, PeerId, TopicName } from './common.ts'
 import type { ConsumeOptions, GroupEvent, GroupOptions, GroupPosition, GroupRecord } from './group.ts'
 import type { Message, Outgoing, StartPosition, TopicChange, TopicSettings } from './topic.ts'
 
+/** The partitioning and replication of a log. */
 export interface LogSettings {
   /** The number of partitions, from 1 to 1,000. Each partition has its own order and offsets. Default: 1. */
   partitions: number
@@ -57,6 +58,7 @@ export interface LogKeeping extends Pick<TopicSettings, 'retention' | 'compact'>
   terminated?: true
 }
 
+/** The options of `peer.log()`. */
 export interface LogOptions<C extends CodecName = 'json'> extends Partial<LogSettings>, LogChange {
   codec?: C
 }
@@ -68,6 +70,7 @@ export interface LogPlace {
   offset: number
 }
 
+/** The options of `log.append()`. */
 export interface AppendOptions {
   key?: string
   headers?: Headers
@@ -106,6 +109,7 @@ export interface AppendManyOptions extends Pick<AppendOptions, 'partition' | 'ex
   atomic?: boolean
 }
 
+/** The options of `log.latest()`. */
 export interface LatestOptions {
   /**
    * If true, the read consults a majority of the voters, so that the result reflects every append that completed on any
@@ -116,11 +120,13 @@ export interface LatestOptions {
   timeoutMs?: number
 }
 
+/** The options of `log.recover()`. */
 export interface RecoverOptions {
   /** If true, reports which partitions would be recovered, and changes nothing. Default: false. */
   dryRun?: boolean
 }
 
+/** The result of a forced recovery for one partition. */
 export interface RecoveredPartition {
   partition: number
   /** The offset at which the partition continues. If the missing voters had records at or after it, those are lost. */
@@ -128,6 +134,7 @@ export interface RecoveredPartition {
   missing: PeerId[]
 }
 
+/** A record of a log, with its decoded value. */
 export interface LogRecord<T> extends LogPlace {
   value: T
   key: string | undefined
@@ -149,8 +156,10 @@ export interface RawRecord {
   time: number
 }
 
+/** A raw record with its partition and offset. */
 export interface RawLogRecord extends RawRecord, LogPlace {}
 
+/** The options of `log.read()`. */
 export interface LogReadOptions {
   /** Where to start. Default: `latest`. With an offset, also pass `partition` if the log has several partitions. */
   from?: StartPosition
@@ -160,7 +169,6 @@ export interface LogReadOptions {
   signal?: AbortSignal
 }
 
-/** The options of a consumer group on a log. Unlike in a group on a topic, each member uses its own values. */
 /**
  * How a group divides the records of a log among its consumers.
  * - `partitions`: each partition goes to one member, which delivers one record of a key at a time.
@@ -171,6 +179,7 @@ export interface LogReadOptions {
  */
 export type LogGroupMode = 'partitions' | 'shared' | 'keys' | 'exclusive' | 'failover'
 
+/** The options of a consumer group on a log. Unlike in a group on a topic, each member uses its own values. */
 export interface LogGroupOptions extends Pick<GroupOptions, 'maxReceives' | 'deadLetter'> {
   /**
    * How long this member can go without sending a heartbeat before the other members take over its partitions, in ms.
@@ -199,6 +208,7 @@ export interface LogGroupRecord<T>
   readonly fencingToken: number
 }
 
+/** The progress of a group in one partition. */
 export interface LogGroupPartition {
   partition: number
   /** The peer that delivers the partition's records. Undefined while the partition moves to another member. */
@@ -216,6 +226,7 @@ export interface LogGroupPartition {
   missed: number
 }
 
+/** The members and the progress of a group on a log. */
 export interface LogGroupStatus {
   log: string
   name: string
@@ -266,6 +277,7 @@ export interface LogGroup<T> {
   drain(): Promise<void>
 }
 
+/** The leader, the replicas and the offsets of one partition. */
 export interface LogPartition {
   partition: number
   /** The voter that appends records to the partition. Undefined while this peer knows of no elected leader. */
@@ -280,6 +292,7 @@ export interface LogPartition {
   end: number
 }
 
+/** An entry of `peer.logs()`. */
 export interface LogSummary extends LogSettings {
   /**
    * The name of the log. If two clusters with a log of the same name have merged, the log that lost the name is called
@@ -289,6 +302,7 @@ export interface LogSummary extends LogSettings {
   isReadOnly: boolean
 }
 
+/** A log with the state of its partitions. */
 export interface LogStatus extends LogSummary {
   /** Set if the log stores this queue. */
   queue?: string
@@ -301,8 +315,10 @@ export interface LogStatus extends LogSummary {
   bindings?: LogBinding[]
 }
 
+/** The queue or exchange that receives a log's records. */
 export type LogTarget = { queue: string } | { exchange: string }
 
+/** The options of `log.bind()`. */
 export type LogBindOptions = LogTarget & {
   /** The routing key, which applies only to an exchange. Default: the name of the log. */
   route?: string | undefined
@@ -310,6 +326,7 @@ export type LogBindOptions = LogTarget & {
   from?: GroupPosition | undefined
 }
 
+/** A binding that sends a log's records to a queue or an exchange. */
 export interface LogBinding {
   to: 'queue' | 'exchange'
   name: string

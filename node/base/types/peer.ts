@@ -77,6 +77,7 @@ export interface Member {
   left?: { votes: number; topics: number }
 }
 
+/** The options of `peer.removePeer()`. */
 export interface RemovePeerOptions {
   /** If true, removes a peer that is not running even if that loses data. Default: false. */
   force?: boolean
@@ -98,6 +99,7 @@ export interface Shortfall {
   wanted: number
 }
 
+/** The options of `createBackup()`. */
 export interface BackupOptions {
   peer: Peer
   /** The path of the backup file. An existing file is replaced only when the new backup is complete. */
@@ -116,6 +118,7 @@ export interface Omission {
   partitions?: number[]
 }
 
+/** The options of `restoreBackup()`. */
 export interface RestoreOptions {
   file: string
   /** The data directory to create. It must be empty or must not exist yet. */
@@ -128,6 +131,7 @@ export interface RestoreOptions {
   signal?: AbortSignal
 }
 
+/** The origin and the size of a backup. */
 export interface BackupInfo {
   /** The id of the peer that was backed up. */
   peer: PeerId
@@ -142,6 +146,7 @@ export interface BackupInfo {
   bytes: number
 }
 
+/** The options of `peer.drain()`. */
 export interface DrainOptions {
   /** The time limit for draining, in ms. Default: 8,000, because a stopping container is killed after 10 seconds. */
   timeoutMs?: number
@@ -249,7 +254,7 @@ export interface Peer extends AsyncDisposable {
   readonly tenants: Tenants
   /** Rotates the cluster secret, and issues invites that expire. */
   readonly secret: ClusterSecret
-  /** Manages the users that AMQP and SQS clients log in as, and the permissions of those users. */
+  /** Manages the users that clients log in as, and the permissions of those users. */
   readonly users: Users
   /** Lists everything that is under-replicated, which means that it has too few running replicas or voters. */
   shortfalls(): Promise<Shortfall[]>

@@ -69,7 +69,7 @@ export interface QueueOptions<C extends CodecName = 'json'> {
   keepPlace?: boolean
   /**
    * If true, messages with the same `groupId` are delivered one at a time. Among these, the messages that were sent
-   * through the same peer are delivered in order. Default: false.
+   * through the same peer are delivered in order, in a classic queue only until that peer restarts. Default: false.
    */
   fifo?: boolean
   /** If true, delivery requires a majority of the consuming peers. See `GroupOptions.quorum`. Default: false. */
@@ -113,6 +113,7 @@ export interface QueueRules {
 /** A change to the rules of a queue. Rules that you omit stay unchanged, and `null` removes a rule. */
 export type QueueRulesChange = { [Rule in keyof QueueRules]?: QueueRules[Rule] | null }
 
+/** The options of `queue.send()`. */
 export interface SendOptions {
   /**
    * Delays the delivery by this time, in ms, up to one year. Default: 0. If the sender's clock is ahead of the
@@ -139,7 +140,8 @@ export interface SendOptions {
   stickyGroup?: string | undefined
   /**
    * The deduplication id, with 1 to 1,024 characters. If several messages with the same id are sent within five minutes
-   * of the first, the queue delivers only one of them. For FIFO queues, see also `dedupScope`.
+   * of the first, the queue delivers only one of them. For FIFO queues, see also `dedupScope`. A classic queue can
+   * forget ids beyond `limits.queueDedupMax`.
    */
   dedupId?: string
   /** In a FIFO queue, whether `dedupId` applies within one message group or across the queue. Default: `group`. */
@@ -158,6 +160,7 @@ export interface SendOptions {
   timeoutMs?: number
 }
 
+/** The options of `queue.browse()`. */
 export interface BrowseOptions {
   /** The maximum number of messages to return. Default: 100. */
   max?: number | undefined
@@ -165,6 +168,7 @@ export interface BrowseOptions {
   where?: string | undefined
 }
 
+/** The options of `queue.receive()`. */
 export interface ReceiveOptions {
   /** The maximum number of messages to return, from 1 to 1,000. Default: 1. */
   max?: number
@@ -202,11 +206,13 @@ export interface QueueRecord<T> extends GroupRecord<T>, Settling {
   readonly firstReceivedAt?: number | undefined
 }
 
+/** The options of `queue.migrate()`. */
 export interface MigrateOptions {
   /** Called about once a second, with the number of messages that the log has so far. */
   onProgress?: ((moved: number) => void) | undefined
 }
 
+/** The settings of a queue, and the number of its messages in each state. */
 export interface QueueStats {
   name: TopicName
   settings: GroupSettings

@@ -18,6 +18,7 @@ export type Compatibility =
   | 'full'
   | 'full-transitive'
 
+/** A registered schema that another schema imports. */
 export interface SchemaReference {
   /** The name that the schema uses: an Avro type, the target of a `$ref`, or an imported file. */
   name: string
@@ -43,6 +44,7 @@ export type SchemaRuleSet = {
   }[]
 }
 
+/** A schema to register or to check. */
 export interface SchemaDefinition {
   format: SchemaFormat
   /** The text of the schema. An Avro schema or a JSON Schema may also be an object. */
@@ -54,6 +56,7 @@ export interface SchemaDefinition {
   ruleSet?: SchemaRuleSet | undefined
 }
 
+/** A registered version of a subject's schema. */
 export interface SchemaVersion {
   subject: string
   /** The number within the subject, from 1. It is the same on all peers. */
@@ -67,6 +70,7 @@ export interface SchemaVersion {
   ruleSet?: SchemaRuleSet | undefined
 }
 
+/** A subject of the schema registry, with its versions and settings. */
 export interface SchemaSummary {
   subject: string
   /** The format of the latest version. */
@@ -79,6 +83,7 @@ export interface SchemaSummary {
   json?: RequireOptions['json']
 }
 
+/** The options of `schemas.setRequired()`. */
 export interface RequireOptions {
   /**
    * Whether an Avro or Protobuf schema admits values in JSON, which consumers of these formats cannot decode. The
@@ -87,6 +92,7 @@ export interface RequireOptions {
   json?: 'accept' | 'refuse' | undefined
 }
 
+/** The options of `peer.schemas()`. */
 export interface SchemasOptions {
   /** Default: `/`. */
   namespace?: string | undefined

@@ -1,7 +1,7 @@
 /** The public types for the cluster secret and for invites. */
 import type { PeerId } from './common.ts'
 
-/** Rotates the cluster secret and issues invites. See docs/secrets.md. */
+/** Rotates the cluster secret and issues invites. See docs/operate/security.md. */
 export interface ClusterSecret {
   /** Describes the secret that this peer uses now. */
   status(): Promise<SecretStatus>
@@ -21,6 +21,7 @@ export interface ClusterSecret {
   invite(options?: InviteOptions): Promise<IssuedInvite>
 }
 
+/** The cluster secret that this peer uses. */
 export interface SecretStatus {
   /** The number of rotations so far. */
   generation: number
@@ -28,11 +29,13 @@ export interface SecretStatus {
   secret?: string
 }
 
+/** The options of `peer.secret.rotate()`. */
 export interface RotateOptions {
   /** The names or ids of peers that must not get the new secret, in addition to the removed peers. Default: none. */
   without?: string[]
 }
 
+/** The new cluster secret, and the peers that have it. */
 export interface Rotation {
   generation: number
   /** The value for the option `mesh` of a new peer. */
@@ -46,6 +49,7 @@ export interface Rotation {
   }[]
 }
 
+/** The lifetime of an invite. */
 export interface InviteOptions {
   /** How long the invite is valid, in ms. Default: 24 hours. */
   expiresMs?: number
@@ -53,6 +57,7 @@ export interface InviteOptions {
   once?: boolean
 }
 
+/** An invite with which a new peer can join until it expires. */
 export interface IssuedInvite {
   /** The value for the option `join` of the new peer. */
   invite: string

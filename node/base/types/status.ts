@@ -4,7 +4,7 @@ import type { FeedId, PeerId, TopicName } from './common.ts'
 /** A peer that this peer is directly connected to. */
 export interface FriendStatus {
   id: PeerId
-  /** The peer's display name. Undefined if the peer runs the first release (a641435), which has no names. */
+  /** The peer's display name. Undefined if the peer runs the first release, which has no names. */
   name: string | undefined
   addresses: string[]
   /** The round-trip time in ms. Undefined until it has been measured. */
@@ -44,6 +44,7 @@ export interface Reachability {
   unreached: UnreachedPeer[]
 }
 
+/** An entry of `peer.topics()`. */
 export interface TopicStatus {
   name: TopicName
   /** Whether the topic is also a queue, or has received dead letters. Absent for a plain topic. */
@@ -88,6 +89,7 @@ export interface PeerSettings {
   retention: { maxAgeMs?: number; maxBytes?: number }
 }
 
+/** The result of `peer.status()`. */
 export interface PeerStatus {
   id: PeerId
   name: string | undefined
@@ -122,6 +124,7 @@ export interface PeerStatus {
   serves?: ServedProtocol[]
 }
 
+/** One listener of a peer, with its clients. */
 export interface ServedProtocol {
   /** The name of the protocol, as you pass it to `grapevine up --serve`. */
   protocol: string
@@ -282,7 +285,7 @@ export type PeerEvent =
    * topic.
    */
   | { type: 'entry-skipped'; entry: string; author?: PeerId; reason: string; time: number }
-  /** A client has set an option that is accepted without effect. See docs/options.md. */
+  /** A client has set an option that is accepted without effect. See docs/reference/options.md. */
   | { type: 'option-unmet'; protocol: string; option: string; reason: string; time: number }
   /** Background work failed with an unexpected error. The peer's log has the stack trace. */
   | { type: 'task-failed'; task: string; reason: string; time: number }

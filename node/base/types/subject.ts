@@ -1,12 +1,14 @@
 /** The public types for subjects. */
 import type { CodecName, Headers, PeerId } from './common.ts'
 
+/** The options of `peer.subjects()`. */
 export interface SubjectsOptions<C extends CodecName = 'json'> {
   codec?: C
   /** Default: `/`. `peer.namespace(name).subjects()` sets this option for you. */
   namespace?: string
 }
 
+/** The options of `subjects.publish()`. */
 export interface SubjectPublishOptions {
   headers?: Headers
   /** Also keeps the value as the subject's retained value, which replaces the previous one. */
@@ -15,6 +17,7 @@ export interface SubjectPublishOptions {
   expiresMs?: number
 }
 
+/** A value that was published to a subject. */
 export interface SubjectValue<T> {
   readonly subject: string
   /** Throws `CodecFailed` if the value was published with another codec. */
@@ -24,6 +27,7 @@ export interface SubjectValue<T> {
   readonly time: number
 }
 
+/** A message that a subscriber to subjects receives. */
 export interface SubjectMessage<T> extends SubjectValue<T> {
   /** True for a retained value that is delivered because the subscription has just begun. */
   readonly isRetained: boolean
@@ -31,6 +35,7 @@ export interface SubjectMessage<T> extends SubjectValue<T> {
   ack(): Promise<void>
 }
 
+/** The options of `subjects.subscribe()`. */
 export interface SubjectSubscribeOptions {
   /**
    * Makes the subscriber durable. Its messages wait until it acknowledges them, and it can resume on any peer. The name
@@ -45,6 +50,7 @@ export interface SubjectSubscribeOptions {
   signal?: AbortSignal
 }
 
+/** The messages of the subjects that match a filter, as an async iterable. */
 export interface SubjectSubscription<T> extends AsyncIterable<SubjectMessage<T>>, AsyncDisposable {
   /** Resolves when the subscription is live. It receives every matching message that is published afterwards. */
   readonly ready: Promise<void>
@@ -64,6 +70,7 @@ export interface SubjectSubscriber {
   expiresAt: number | undefined
 }
 
+/** A binding that sends the messages of matching subjects to a queue. */
 export interface SubjectBinding {
   queue: string
   filter: string

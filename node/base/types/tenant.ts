@@ -1,6 +1,7 @@
 /** The public types for managing tenants. */
 import type { Quota } from './users.ts'
 
+/** A tenant with its quota and its namespaces. */
 export interface TenantSummary {
   name: string
   /** The names of the users who administer the tenant, sorted. */
@@ -11,6 +12,7 @@ export interface TenantSummary {
   namespaces: string[]
 }
 
+/** The administrators and the quota of a tenant. */
 export interface TenantOptions extends Quota {
   /** These users have all permissions in the tenant's namespaces, and can manage them through Pulsar's admin API. */
   administrators?: readonly string[] | undefined

@@ -2,13 +2,15 @@
 import type { CodecName, FeedId, Headers, PeerId, TopicName } from './common.ts'
 import type { Group, GroupOptions } from './group.ts'
 
+/** The options of `topic.publish()`. */
 export interface PublishOptions {
   /** Up to 4 KiB of UTF-8. A `key-shared` consumer group delivers records with the same key in order. */
   key?: string
   headers?: Headers
   /**
    * How many *other* peers must have the record on disk before `publish` resolves. `auto` (default) requires one other
-   * peer if a peer that can store the topic is reachable, and no other peer if this peer is alone.
+   * peer if a peer that can store the topic is reachable, and no other peer if this peer is alone. With `neverAlone` or
+   * three zones, a peer that is cut off waits instead.
    */
   confirm?: number | 'auto'
   /**
@@ -37,6 +39,7 @@ export interface Outgoing<T> {
   headers?: Headers
 }
 
+/** The progress or the result of `topic.publishMany()`. */
 export interface PublishManyResult {
   published: number
   confirmed: number
@@ -44,6 +47,7 @@ export interface PublishManyResult {
   copies: number
 }
 
+/** The options of `topic.publishMany()`. */
 export interface PublishManyOptions extends Omit<PublishOptions, 'key' | 'headers'> {
   /** Called whenever more records have been confirmed. */
   onProgress?: (progress: PublishManyResult) => void
@@ -79,10 +83,13 @@ export interface Message<T> {
   toJSON(): PlainMessage<unknown>
 }
 
+/** A message without its methods. */
 export type PlainMessage<T> = Omit<Message<T>, 'ack' | 'toJSON'>
 
+/** The first record of a reader: the oldest, the next new one, or the record at a time or an offset. */
 export type StartPosition = 'earliest' | 'latest' | Date | number
 
+/** The options of `topic.subscribe()`. */
 export interface SubscribeOptions {
   /**
    * Makes the subscription durable. When you open the same name again, after a restart or on another peer, the
@@ -102,6 +109,7 @@ export interface SubscribeOptions {
   signal?: AbortSignal
 }
 
+/** The records of a topic, as an async iterable. */
 export interface Subscription<T> extends AsyncIterable<Message<T>>, AsyncDisposable {
   /** Resolves when the subscription is live. It receives every record that is published after that moment. */
   readonly ready: Promise<void>
@@ -243,11 +251,13 @@ export type RequestInfo = Pick<Message<unknown>, 'headers' | 'publisher' | 'time
 /** Returns the reply, or a promise of the reply. If the handler throws, the request fails with `RequestFailed`. */
 export type RequestHandler<T = unknown> = (value: T, request: RequestInfo) => unknown
 
+/** The options of `topic.respond()`. */
 export interface RespondOptions {
   /** The maximum number of requests that the responder handles at a time, from 1 to 1,000. Default: 32. */
   concurrency?: number
 }
 
+/** A running handler of a topic's requests. */
 export interface Responder extends AsyncDisposable {
   /** Resolves when the responder can receive requests from every peer. Rejects if an error ends the responder first. */
   readonly ready: Promise<void>
@@ -257,6 +267,7 @@ export interface Responder extends AsyncDisposable {
   close(): Promise<void>
 }
 
+/** The options of `peer.request()`. */
 export interface RequestOptions {
   /** How long to wait for the reply, in ms. Default: 10,000. */
   timeoutMs?: number

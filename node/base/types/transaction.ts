@@ -1,6 +1,7 @@
 /** The public types for transactions across logs. */
 import type { AppendOptions, Log, LogPlace, RawRecord } from './log.ts'
 
+/** The options of `peer.producer()`. */
 export interface ProducerOptions {
   /**
    * How long a transaction may stay open before the cluster aborts it, in ms, counted from its first append. This is

@@ -14,6 +14,7 @@ export interface Rights {
   read: string
 }
 
+/** How the cluster stores a user's password. */
 export interface PasswordOptions {
   /**
    * If true, every peer stores the plain password in addition to its hash, so that the password can serve as an SQS
@@ -22,6 +23,7 @@ export interface PasswordOptions {
   sqs?: boolean | undefined
 }
 
+/** The password and the roles of a user. */
 export interface UserOptions extends PasswordOptions {
   /** A user without a password can log in only with a client certificate. */
   password?: string | undefined
@@ -31,6 +33,7 @@ export interface UserOptions extends PasswordOptions {
   readOnly?: boolean | undefined
 }
 
+/** A user with roles and permissions, but without secrets. */
 export interface UserSummary {
   name: string
   administrator: boolean
@@ -42,7 +45,7 @@ export interface UserSummary {
 }
 
 /**
- * Manages the users that AMQP and SQS clients log in as. Users are shared by the whole cluster, and a change resolves
+ * Manages the users that clients log in as. Users are shared by the whole cluster, and a change resolves
  * when the connected peers have received it. Methods reject with `InvalidOption` (also for an unknown user),
  * `RegistryFull`, `StorageFull`, `StorageFailed` or `PeerClosed`.
  */
@@ -50,7 +53,7 @@ export interface Users {
   /** Lists the users, sorted by name. Does not include users from the file given to `grapevine up --users`. */
   list(): Promise<UserSummary[]>
   /**
-   * Creates a user without any permissions. After the cluster's first user has been created, every AMQP and SQS client
+   * Creates a user without any permissions. After the cluster's first user has been created, every client
    * must log in, even if you later delete all users.
    */
   add(name: string, options?: UserOptions): Promise<void>

@@ -1,6 +1,6 @@
 /**
  * A block is a producer's batch of records, which a log stores as one entry without decoding or decompressing it. The
- * format is Kafka's record batch, version 2. See docs/architecture/log-blocks.md.
+ * format is Kafka's record batch, version 2. See docs/internals/logs.md.
  *
  * The checksum does not cover the first field, which has the first offset when a block is sent to a consumer. In a
  * stored block, that field has the number of the producer's transaction instead.

@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes the protobuf frames of `/grapevine/sync/1`, and gossip announcements. Unknown fields are skipped,
- * so that later versions can add fields. See docs/architecture/batches.md, "Frames of the sync protocol", for the
+ * so that later versions can add fields. See docs/internals/store.md, "Frames of the sync protocol", for the
  * schema.
  */
 import { reader } from 'protons-runtime'
@@ -28,6 +28,7 @@ export interface FrontierEntry {
 export type EndReason = 'done' | 'gone' | 'unknown'
 
 export type Frame =
+  /** The first digest covers all topics, later ones the changed topics. `ask` requests a digest in reply. */
   | { type: 'digest'; ask: number; prints: TopicPrint[]; answer: number }
   | {
       type: 'frontier'
@@ -38,16 +39,24 @@ export type Frame =
       entries: FrontierEntry[]
       more: boolean
     }
+  /** Replaces `frontier` for a topic with many feeds. The receiver sends the frontier of the differing buckets. */
   | { type: 'buckets'; topic: TopicName; prints: Uint8Array }
+  /** Requests a range of batches. The receiver sends up to `budget` bytes, until `more` extends the budget. */
   | { type: 'want'; id: number; topic: TopicName; feed: FeedId; from: number; to: number; budget: number }
   | { type: 'batch'; id: number; head: Uint8Array; body: Uint8Array | Uint8ArrayList }
+  /** A new batch from its author, without its body if the receiver lags. `isPatient` allows a late `stored`. */
   | { type: 'pushed'; isPatient: boolean; head: Uint8Array; body: Uint8Array | Uint8ArrayList }
+  /** Continues a large body, so that other requests can be served in between. */
   | { type: 'chunk'; id: number; body: Uint8Array | Uint8ArrayList }
+  /** Ends a `want`. With `gone`, the sender has removed the batches before `base`. */
   | { type: 'end'; id: number; reason: EndReason; base: number }
+  /** Tells the author that the sender has the feed on disk up to `seq`. */
   | { type: 'stored'; topic: TopicName; feed: FeedId; seq: number; isBusy: boolean }
   | { type: 'more'; id: number; budget: number }
   | { type: 'cancel'; id: number }
+  /** Two different heads that an author has signed with one number. */
   | { type: 'fork'; topic: TopicName; a: Uint8Array; b: Uint8Array }
+  /** Proves a fork with heads of different numbers, which earlier releases would punish in a `fork`. */
   | { type: 'split'; topic: TopicName; a: Uint8Array; b: Uint8Array }
 
 export type FrameOf<T extends Frame['type']> = Extract<Frame, { type: T }>

@@ -1,5 +1,5 @@
 /**
- * Encodes, signs and verifies the head of a batch. See docs/architecture/batches.md, "Heads and batches", for the
+ * Encodes, signs and verifies the head of a batch. See docs/internals/store.md, "Heads and batches", for the
  * schema and the reasons behind it.
  */
 import assert from 'node:assert/strict'

@@ -1,6 +1,6 @@
 /**
  * Reads the records in a batch body. Each record can be read without decoding the rest. `body.ts` builds the bodies.
- * See docs/architecture/batches.md, "Heads and batches", for the format.
+ * See docs/internals/store.md, "Heads and batches", for the format.
  */
 import assert from 'node:assert/strict'
 import { limits } from '../limits.ts'

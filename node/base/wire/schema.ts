@@ -1,4 +1,4 @@
-/** How a record names its schema, and how Pulsar's schemas are stored. See docs/architecture/schemas.md. */
+/** How a record names its schema, and how Pulsar's schemas are stored. See docs/internals/logs.md. */
 import { buffer } from './bytes.ts'
 
 /** The header of a record that a Pulsar client wrote. It has Pulsar's version number, which starts at 0. */

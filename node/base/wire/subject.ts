@@ -1,6 +1,6 @@
 /**
  * The names of subjects. Slashes divide a name into levels. In a filter, the level `+` stands for one level, and a last
- * level `#` stands for any number of levels, including none. See docs/subjects.md.
+ * level `#` stands for any number of levels, including none. See docs/concepts/subjects.md.
  */
 import { limits } from '../limits.ts'
 

@@ -1,6 +1,6 @@
 /**
  * Exports the objects of the cluster as definitions, and applies such definitions. All definitions are checked before
- * the first change. Applying never deletes, and leaves the omitted settings as they are. See docs/definitions.md.
+ * the first change. Applying never deletes, and leaves the omitted settings as they are. See docs/start/definitions.md.
  */
 import { type ErrorCode, GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'

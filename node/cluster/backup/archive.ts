@@ -1,5 +1,6 @@
 /**
- * The backup format: a gzipped tar file, so gzip's checksum and length cover the whole archive. See docs/backup.md.
+ * The backup format: a gzipped tar file, so gzip's checksum and length cover the whole archive. See
+ * docs/operate/backup.md.
  *
  *     backup.json                     the peer, the time of the backup, the omissions, and the archive's format version
  *     format, key, state/mesh-hash    as in the data directory

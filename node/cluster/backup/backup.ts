@@ -1,5 +1,5 @@
 /**
- * The entry point of the `backup` module. See docs/backup.md.
+ * The entry point of the `backup` module. See docs/operate/backup.md.
  *
  * - `snapshot.ts` streams a running peer's data as an archive, and `pins.ts` keeps removed files readable meanwhile.
  * - `archive.ts` defines and verifies the format. `state.ts` backs up and filters the state database.

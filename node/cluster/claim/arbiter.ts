@@ -2,7 +2,7 @@
  * The Paxos acceptor of one peer. It remembers which ballots the peer has promised to honour and which proposals it has
  * accepted. It does so for the owners of names (while the peer is on the council), and for the election of the next
  * council. This state machine has no clock and does no IO: the caller saves the state before it sends a response.
- * Comments cite the rules in docs/architecture/claims.md.
+ * Comments cite the rules in docs/internals/claims.md.
  */
 import { limits } from '../../base/limits.ts'
 import {

@@ -1,7 +1,7 @@
 /**
  * Claims decide which peer owns a name in the whole cluster, either permanently or under a lease. A council of up to
  * five peers (the arbiters) decides by majority, and a claim fails without that majority. Safety does not depend on
- * wall clocks or on the speed of peers. See docs/architecture/claims.md.
+ * wall clocks or on the speed of peers. See docs/internals/claims.md.
  *
  * - `proposer.ts` changes the owner of a name, and `session.ts` renews leases. Both send requests through `rounds.ts`.
  * - `arbiter.ts` answers those requests, and `promises.ts` persists its state.

@@ -1,6 +1,6 @@
 /**
  * Determines which peers vote in the election of a council, and whether they have reached a quorum. This file does no
- * IO. Comments cite the rules in docs/architecture/claims.md.
+ * IO. Comments cite the rules in docs/internals/claims.md.
  */
 import { hash } from 'node:crypto'
 import { limits } from '../../base/limits.ts'

@@ -1,4 +1,4 @@
-/** The requests that arbiters handle, and their responses. See docs/architecture/claims.md, "Messages". */
+/** The requests that arbiters handle, and their responses. See docs/internals/claims.md, "Claims". */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'

@@ -1,6 +1,6 @@
 /**
  * The Paxos proposer: changes the owner of one name with a compare-and-set on the council. Comments cite the rules in
- * docs/architecture/claims.md.
+ * docs/internals/claims.md.
  */
 
 import { limits } from '../../base/limits.ts'

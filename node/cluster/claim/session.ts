@@ -1,6 +1,6 @@
 /**
  * A session renews all of this peer's leases that have the same duration, with one shared heartbeat. See
- * docs/architecture/claims.md.
+ * docs/internals/claims.md.
  */
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { CouncilKeeper } from './council.ts'

@@ -1,6 +1,6 @@
 /**
  * Elects the first council, and replaces a council with its successor. Comments cite the rules in
- * docs/architecture/claims.md.
+ * docs/internals/claims.md.
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'

@@ -1,6 +1,6 @@
 /**
  * Stores members in the registry. A peer that has a data directory describes itself in the entry `member/PEER`. Any
- * peer can write the entry `removed/PEER` to decommission a member. See docs/architecture/members.md.
+ * peer can write the entry `removed/PEER` to decommission a member. See docs/internals/claims.md.
  */
 import { z } from 'zod'
 import type { PeerId } from '../../base/types.ts'

@@ -1,7 +1,7 @@
 /**
  * Tracks the long-lived peers of the cluster, whether they are present or absent. Presence cards show which peers are
  * running now, and the registry remembers the peers that have a data directory. This file only combines the two
- * sources, and makes no decisions. See docs/architecture/members.md.
+ * sources, and makes no decisions. See docs/internals/claims.md.
  */
 
 import { sleep } from '../../base/async.ts'

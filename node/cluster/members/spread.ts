@@ -1,4 +1,4 @@
-/** Spreads voters over zones. This file does no I/O. See docs/architecture/members.md, "Who votes". */
+/** Spreads voters over zones. This file does no I/O. See docs/internals/claims.md, "Who votes". */
 
 export interface SpreadView<Id> {
   readonly voters: readonly Id[]

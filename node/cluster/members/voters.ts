@@ -1,6 +1,6 @@
 /**
  * Chooses the voters of a log partition, or the members of the council. This file does no I/O and reads no clock. See
- * docs/architecture/members.md, "Who votes".
+ * docs/internals/claims.md, "Who votes".
  */
 import { type SpreadView, spread } from './spread.ts'
 

@@ -1,7 +1,7 @@
 /**
  * Tracks the contact time, which is the last time at which this peer had the same entries as a friend. The horizon is
  * the time up to which the cluster has forgotten deletions. A peer whose contact time is before the horizon is stale:
- * it may have missed deletions that no peer remembers. See docs/architecture/registry.md, "Peers that were away".
+ * it may have missed deletions that no peer remembers. See docs/internals/claims.md, "Forgetting".
  */
 import type { Clock, StateDb } from '../../base/ports.ts'
 import type { Entry } from './entry.ts'

@@ -1,7 +1,7 @@
 /**
  * Forgets the oldest ended entries (tombstones, and the entries that they made obsolete). The horizon is the time up to
  * which such entries are forgotten. It is stored as the timestamp of a registry entry, so all peers forget the same
- * entries. See docs/architecture/registry.md, "Forgetting".
+ * entries. See docs/internals/claims.md, "Forgetting".
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'

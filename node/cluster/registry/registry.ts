@@ -1,7 +1,7 @@
 /**
  * The registry is a table of signed entries that every peer stores. For each name, the newest entry wins. It refuses
  * entries with an invalid signature, and refuses to add names when it is full. It hides malformed entries from readers.
- * See docs/architecture/registry.md.
+ * See docs/internals/claims.md.
  *
  * - `table.ts` holds the live entries and the fingerprints in memory, and `stored.ts` holds all entries on disk.
  * - `horizon.ts` forgets old tombstones, and `contact.ts` detects that this peer has missed forgotten deletions.

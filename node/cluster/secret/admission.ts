@@ -1,7 +1,7 @@
 /**
  * The admission protocol, which runs on an encrypted channel between two authenticated peers. Each side proves its
  * current secret. If the secrets differ, the side with the newer secret either sends its keyring or refuses the other
- * side. See docs/architecture/secrets.md, "Admission".
+ * side. See docs/internals/mesh.md, "Secrets".
  */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'

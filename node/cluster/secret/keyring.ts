@@ -1,6 +1,6 @@
 /**
  * A keyring holds the cluster's secrets, and lists the peers that may exchange an older secret for the current secret.
- * The functions in this file are pure. See docs/architecture/secrets.md.
+ * The functions in this file are pure. See docs/internals/mesh.md.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { z } from 'zod'

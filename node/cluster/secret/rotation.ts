@@ -1,4 +1,4 @@
-/** Rotates the secret on the peer that received the command. See docs/architecture/secrets.md, "Rotation". */
+/** Rotates the secret on the peer that received the command. See docs/internals/mesh.md, "Secrets". */
 import { z } from 'zod'
 import { Serial, sleep, within } from '../../base/async.ts'
 import { type ErrorData, GrapevineError } from '../../base/errors.ts'

@@ -1,5 +1,5 @@
 /**
- * Implements `peer.secret`. See docs/architecture/secrets.md.
+ * Implements `peer.secret`. See docs/internals/mesh.md.
  *
  * - `keyring.ts` defines the secrets and who may have them, `vault.ts` stores them, and `text.ts` prints them.
  * - `start.ts` chooses the keyring at the peer's start, and `redeem.ts` fetches it with an invite.

@@ -1,6 +1,6 @@
 /**
  * Makes a cluster do often what the real brokers may do rarely. The gateways get a peer whose contract is wrapped, so
- * neither they nor the core know of any fault. See docs/development.md, "Faults".
+ * neither they nor the core know of any fault. See docs/start/development.md, "Faults".
  */
 import { withOverrides } from '../../base/overrides.ts'
 import type { Timer } from '../../base/ports.ts'

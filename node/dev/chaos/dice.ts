@@ -15,9 +15,11 @@ const periods = {
   rebalance: 3,
   kill: 40,
 } as const
+/** The name of a fault of `grapevine dev --chaos`. */
 export type Fault = keyof typeof periods
 export const faults = Object.keys(periods) as Fault[]
 
+/** A fault that has struck. */
 export interface ChaosEvent {
   fault: Fault
   /** A sentence that says what has happened. */

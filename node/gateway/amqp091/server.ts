@@ -5,11 +5,13 @@ import { Listener } from '../kit/listener.ts'
 import { EitherVersion } from './either-version.ts'
 import { adoptQueues } from './queues.ts'
 
+/** The options of `serveAmqp()`. */
 export interface AmqpOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
 
+/** The server that `serveAmqp()` opens. */
 export interface AmqpServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string

@@ -2,7 +2,7 @@
  * An AMQP 1.0 connection that behaves like ActiveMQ's. This file has the protocol headers, `open` and `close`.
  *
  * `frames.ts`, `composites.ts`, `decode.ts` and `encode.ts` are the codec. `container.ts` owns the sessions, and each
- * session owns its links, which call a `JmsClient`. The port is that of `../amqp091`. See docs/amqp10.md.
+ * session owns its links, which call a `JmsClient`. The port is that of `../amqp091`. See docs/protocols/amqp10.md.
  */
 import { limits } from '../../base/limits.ts'
 import { version } from '../../base/version.ts'

@@ -8,6 +8,7 @@ import { parseHostPort } from './guard.ts'
 import { monitorHandlers } from './handlers/monitor.ts'
 import { register, withoutSchemas } from './route.ts'
 
+/** The server that `startMonitor()` opens. */
 export interface Monitor extends AsyncDisposable {
   readonly address: string
   close(): Promise<void>

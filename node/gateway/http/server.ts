@@ -1,4 +1,4 @@
-/** The HTTP API of a peer. See docs/architecture/protocols.md, "Local API and client". */
+/** The HTTP API of a peer. See docs/internals/gateways.md, "Local API and client". */
 import { randomBytes } from 'node:crypto'
 import websocket from '@fastify/websocket'
 import fastify, { type FastifyInstance } from 'fastify'
@@ -21,6 +21,7 @@ import { register, withoutSchemas } from './route.ts'
 import { handlersOf } from './routes.ts'
 import { addSockets, shortNameOf } from './sockets.ts'
 
+/** The options of `startGateway()`. */
 export interface GatewayOptions {
   peer: Peer
   /** The loopback address to listen on, as `HOST:PORT`. Port 0 picks a free port. Default: `127.0.0.1:0`. */
@@ -40,6 +41,7 @@ export interface GatewayOptions {
   routes?: (app: FastifyInstance) => void
 }
 
+/** The server that `startGateway()` opens. */
 export interface Gateway extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string

@@ -1,4 +1,4 @@
-/** Serves `/v1/subscribe`. See docs/architecture/protocols.md, "Local API and client". */
+/** Serves `/v1/subscribe`. See docs/internals/gateways.md, "Local API and client". */
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
 import { Wakeup } from '../../base/async.ts'

@@ -1,5 +1,5 @@
 /**
- * ActiveMQ's behaviour for one connection of any protocol. See docs/architecture/activemq.md.
+ * ActiveMQ's behaviour for one connection of any protocol. See docs/internals/gateways.md.
  *
  * - `destinations.ts` finds and creates the queues behind destinations, and `names.ts` has their names.
  * - `sender.ts` and `transaction.ts` send, and `message.ts` converts messages to records and back.

@@ -25,7 +25,7 @@ export const consumerOptions = new OptionTable(
     optimizedAcknowledge: threading,
     noRangeAcks: threading,
     maximumPendingMessageLimit: unmet(
-      'Grapevine drops no messages of a slow subscriber.',
+      'The messages of a slow subscriber wait on disk instead.',
       (value) => !(Number(value) > 0),
     ),
   },

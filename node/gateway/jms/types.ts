@@ -1,6 +1,6 @@
 /**
  * What OpenWire, STOMP and AMQP 1.0 use to behave like ActiveMQ. A gateway opens one `JmsClient` for each connection
- * (`client.ts`), and only translates frames into its calls. Calls fail with `JmsError`. See docs/activemq.md.
+ * (`client.ts`), and only translates frames into its calls. Calls fail with `JmsError`. See docs/protocols/activemq.md.
  */
 import type { Property } from '../../base/message/properties.ts'
 import type { Headers } from '../../base/types.ts'

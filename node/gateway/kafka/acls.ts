@@ -1,4 +1,6 @@
-/** The requests that list, create and delete ACLs. `broker/acls.ts` applies them. See docs/kafka.md, "ACLs". */
+/**
+ * The requests that list, create and delete ACLs. `broker/acls.ts` applies them. See docs/protocols/kafka.md, "ACLs".
+ */
 import { isIP } from 'node:net'
 import { limits } from '../../base/limits.ts'
 import { type Acl, type AclOperation, type AclResource, clusterName } from '../../broker/acls.ts'

@@ -1,6 +1,6 @@
 /**
  * Describes the cluster to Kafka clients. Every peer that serves the protocol answers for every partition and group, so
- * the leaders in this description are only hints that save a hop. See docs/kafka.md, "Brokers".
+ * the leaders in this description are only hints that save a hop. See docs/protocols/kafka.md, "Brokers".
  */
 import { crc32 } from 'node:zlib'
 import { waitAtMost } from '../../base/async.ts'

@@ -1,4 +1,6 @@
-/** Translates between the configs of a Kafka topic and the settings of a log. See docs/kafka.md, "Configs". */
+/**
+ * Translates between the configs of a Kafka topic and the settings of a log. See docs/protocols/kafka.md, "Configs".
+ */
 
 import { limits } from '../../base/limits.ts'
 import { type LogStoredSettings, retentionTime } from '../../broker/logs.ts'

@@ -1,5 +1,6 @@
 /**
- * A Kafka-compatible server, which lets applications written for Kafka use the logs of a peer. See docs/kafka.md.
+ * A Kafka-compatible server, which lets applications written for Kafka use the logs of a peer. See
+ * docs/protocols/kafka.md.
  *
  * `connection.ts` reads requests with `codec.ts`, and `gate.ts` logs the client in. `handlers.ts` lists the handlers,
  * which translate each request into calls of `broker/logs.ts` and `broker/coordinator.ts`.
@@ -14,6 +15,7 @@ import { Listener } from '../kit/listener.ts'
 import { Cluster, protocol } from './cluster.ts'
 import { Connection } from './connection.ts'
 
+/** The options of `serveKafka()`. */
 export interface KafkaOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
@@ -23,6 +25,7 @@ export interface KafkaOptions extends Partial<AccessOptions> {
   autoCreate?: boolean | undefined
 }
 
+/** The server that `serveKafka()` opens. */
 export interface KafkaServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. Use it as the bootstrap server of a client. */
   readonly address: string
@@ -34,7 +37,8 @@ export interface KafkaServer extends AsyncDisposable {
 
 /**
  * Starts a Kafka server. Throws `InvalidOption` if an option or a file is invalid, or if the address is not a loopback
- * address and users or a certificate are missing. Throws `ListenFailed` if the address is in use.
+ * address and users or a certificate are missing without `anonymous` or `plain`. Throws `ListenFailed` if the address
+ * is in use.
  */
 export async function serveKafka(options: KafkaOptions): Promise<KafkaServer> {
   const { listener, cluster, access } = await openKafka(options)

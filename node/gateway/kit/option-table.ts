@@ -1,6 +1,6 @@
 /**
  * A table of the options that a real system knows, with Grapevine's treatment of each. A gateway exports its tables
- * from its `options.ts`, and `npm run docs:options` makes the manual's pages from them. Names that are not in the table
+ * from its `options.ts`, and `npm run docs` makes the manual's pages from them. Names that are not in the table
  * are left to the gateway, because some systems accept unknown names and others refuse them.
  */
 import { z } from 'zod'

@@ -1,6 +1,6 @@
 /**
  * Handles the messages that a client publishes, and acknowledges them in order once they are stored and replicated.
- * See docs/architecture/subjects.md, "Exactly once", for QoS 2.
+ * See docs/internals/topics.md, "Exactly once", for QoS 2.
  */
 import { crc32 } from 'node:zlib'
 import type { IPublishPacket } from 'mqtt-packet'

@@ -2,7 +2,7 @@
  * An MQTT server for versions 3.1, 3.1.1 and 5, over TCP and WebSocket on one port. Its topics are the core's subjects.
  *
  * `connection.ts` orders the packets of a connection, and `client.ts` executes them. `publisher.ts` has the messages
- * from a client, and `deliveries.ts` the messages to it. See docs/mqtt.md.
+ * from a client, and `deliveries.ts` the messages to it. See docs/protocols/mqtt.md.
  */
 
 import { GrapevineError } from '../../base/errors.ts'
@@ -17,11 +17,13 @@ import { OptionalWebSocket } from '../kit/websocket.ts'
 import { Connection } from './connection.ts'
 import type { SessionLimits } from './handshake.ts'
 
+/** The options of `serveMqtt()`. */
 export interface MqttOptions extends Partial<AccessOptions>, SessionLimits {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
 
+/** The server that `serveMqtt()` opens. */
 export interface MqttServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string
@@ -32,9 +34,9 @@ export interface MqttServer extends AsyncDisposable {
 }
 
 /**
- * Starts an MQTT server. A server on any address other than loopback needs both users and a certificate. Throws
- * `InvalidOption` if either is missing, or if the users file or a TLS file is invalid. Throws `ListenFailed` if the
- * address is in use.
+ * Starts an MQTT server. By default, a server on any address other than loopback needs both users and a certificate.
+ * Throws `InvalidOption` if either is missing, or if the users file or a TLS file is invalid. Throws `ListenFailed` if
+ * the address is in use.
  */
 export async function serveMqtt(options: MqttOptions): Promise<MqttServer> {
   return (await openMqtt(options)).listener.listen()

@@ -4,11 +4,13 @@ import { brokerOf } from '../contract.ts'
 import { Listener } from '../kit/listener.ts'
 import { Connection } from './connection.ts'
 
+/** The options of `serveOpenWire()`. */
 export interface OpenWireOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
 
+/** The server that `serveOpenWire()` opens. */
 export interface OpenWireServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string

@@ -1,4 +1,4 @@
-/** The routes for the schemas of topics, and for the policies on schemas. See docs/schemas.md, "Pulsar". */
+/** The routes for the schemas of topics, and for the policies on schemas. See docs/concepts/schemas.md, "Pulsar". */
 import { z } from 'zod'
 import { isError } from '../../base/errors.ts'
 import type { SchemaDefinition } from '../../base/types.ts'

@@ -1,7 +1,7 @@
 /**
  * A server for Pulsar's admin API. If users are configured, each request needs a login. Requests from web
  * pages of other origins are rejected. The other files of this folder have the routes, and `websocket/` serves
- * Pulsar's WebSocket API on the same port. See docs/pulsar-admin.md.
+ * Pulsar's WebSocket API on the same port. See docs/protocols/pulsar-admin.md.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -29,6 +29,7 @@ import { tenantRoutes } from './tenants.ts'
 import { namespaceTopicRoutes, topicRoutes } from './topics.ts'
 import { WebSockets } from './websocket/server.ts'
 
+/** The options of `servePulsarAdmin()`. */
 export interface PulsarAdminOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
@@ -36,6 +37,7 @@ export interface PulsarAdminOptions extends Partial<AccessOptions> {
   maxMessageBytes?: number | undefined
 }
 
+/** The server that `servePulsarAdmin()` opens. */
 export interface PulsarAdminServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string

@@ -1,4 +1,4 @@
-/** Translates between Pulsar's names and the names of the core. See docs/pulsar.md, "Names". */
+/** Translates between Pulsar's names and the names of the core. See docs/protocols/pulsar.md, "Names". */
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { fail } from './errors.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The policies that apply to a Pulsar topic. A topic's own policy takes precedence over the policy of its namespace.
- * The core enforces retention, time to live and backlog quotas. See docs/pulsar-admin.md, "Policies".
+ * The core enforces retention, time to live and backlog quotas. See docs/protocols/pulsar-admin.md, "Policies".
  */
 import { z } from 'zod'
 import { inherit } from '../../broker/log-groups.ts'

@@ -6,6 +6,7 @@ import { Connection } from './connection.ts'
 import { messageBytesMaxOf } from './session.ts'
 import { Transactions } from './transactions.ts'
 
+/** The options of `servePulsar()`. */
 export interface PulsarOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
@@ -13,6 +14,7 @@ export interface PulsarOptions extends Partial<AccessOptions> {
   maxMessageBytes?: number | undefined
 }
 
+/** The server that `servePulsar()` opens. */
 export interface PulsarServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string

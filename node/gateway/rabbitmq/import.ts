@@ -1,6 +1,6 @@
 /**
  * Creates exchanges, queues and bindings from definitions exported by RabbitMQ. `definitions.ts` parses the
- * definitions, and `plan.ts` checks them against the current state of the cluster. See docs/amqp.md.
+ * definitions, and `plan.ts` checks them against the current state of the cluster. See docs/protocols/amqp.md.
  */
 
 import { GrapevineError, isError } from '../../base/errors.ts'
@@ -20,6 +20,7 @@ import type { Skipped } from './skipped.ts'
 import { Undo } from './undo.ts'
 import { planUsers } from './users.ts'
 
+/** The peer, and the parsed definitions that RabbitMQ has exported. */
 export interface ImportOptions {
   peer: Peer
   /** The parsed JSON of `rabbitmqctl export_definitions`. */

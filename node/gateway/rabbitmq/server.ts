@@ -1,7 +1,7 @@
 /**
  * A server for RabbitMQ's management API. Its routes reuse the queue and exchange code in `amqp091/`. If users are
  * configured, each request needs the password of a user with a tag. Requests from web pages of other origins are
- * rejected. See docs/amqp.md.
+ * rejected. See docs/protocols/amqp.md.
  */
 import { createServer, type IncomingMessage } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'

@@ -2,6 +2,7 @@
 import { type Definitions, operatorPolicy } from './definitions.ts'
 import { limitsComponent } from './quotas.ts'
 
+/** A part of RabbitMQ's definitions that was not imported. */
 export interface Skipped {
   /** The kind of object, such as `user`, `policy` or `queue`. */
   what: string

@@ -12,10 +12,12 @@ import { Served } from '../served.ts'
 import { fail, queryOf, RegistryError } from './request.ts'
 import { answer, SchemaText } from './routes.ts'
 
+/** The options of `serveSchemaRegistry()`. */
 export interface SchemaRegistryOptions extends Partial<AccessOptions> {
   peer: Peer
 }
 
+/** The server that `serveSchemaRegistry()` opens. */
 export interface SchemaRegistryServer extends AsyncDisposable {
   readonly address: string
   readonly endpoint: string

@@ -1,6 +1,6 @@
 /**
  * Amazon SNS, on the port of SQS. `../sqs/server.ts` logs the user in, and loads this file on first use. See
- * docs/sns.md.
+ * docs/protocols/sns.md.
  *
  * - `topic.ts` stores a topic as an exchange, and `subscription.ts` stores a subscription as a binding.
  * - `topic-actions.ts`, `subscription-actions.ts`, `tags.ts` and `publish.ts` have the actions.

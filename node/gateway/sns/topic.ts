@@ -74,6 +74,7 @@ export class Topic {
     if ((await this.exchanges.find(this.exchange)) === undefined) {
       const about = JSON.stringify({ 'sns-topic': this.name, createdMs: this.#call.broker.clock.now(), ...settings })
       const flags = { isDurable: true, isInternal: true, isAutoDelete: false, about }
+      // The bindings match nothing, also on earlier releases. Only this gateway, which applies the filters, uses them.
       await this.exchanges.declare(this.exchange, { type: 'headers' }, flags)
     }
     const stored = await this.find()

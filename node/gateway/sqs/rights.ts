@@ -1,4 +1,7 @@
-/** The permission that each action needs. Unlisted actions only read metadata, and need none. See docs/users.md. */
+/**
+ * The permission that each action needs. Unlisted actions only read metadata, and need none. See
+ * docs/operate/security.md.
+ */
 
 import type { Headers } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'

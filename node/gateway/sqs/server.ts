@@ -4,7 +4,7 @@
  * Requests arrive in the JSON protocol (`json.ts`) or the Query protocol (`query.ts`), which differ only in encoding.
  * `actions.ts` lists their handlers. The server rejects requests that exceed the size limits. If users are configured,
  * each request must be signed by a user. Otherwise no signature is needed, but requests from web pages of other origins
- * are rejected. See docs/sqs.md. The same port serves SNS: see `../sns/service.ts`.
+ * are rejected. See docs/protocols/sqs.md. The same port serves SNS: see `../sns/service.ts`.
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -30,11 +30,13 @@ import { MoveTasks } from './tasks.ts'
 
 const forgetMs = 5_000
 
+/** The options of `serveSqs()`. */
 export interface SqsOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
 
+/** The server that `serveSqs()` opens. */
 export interface SqsServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. */
   readonly address: string

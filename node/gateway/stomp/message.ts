@@ -52,7 +52,7 @@ export function messageOf(frame: Frame, names: Names, now: number): JmsMessage {
   }
 }
 
-/** The number can be -1, which closes the group. */
+/** The number can be -1, with which a client asks to close the group. */
 function sequenceIn(text: string | undefined): number | undefined {
   return text === undefined ? undefined : Number(text) | 0
 }

@@ -5,11 +5,13 @@ import { Listener } from '../kit/listener.ts'
 import { OptionalWebSocket } from '../kit/websocket.ts'
 import { Connection } from './connection.ts'
 
+/** The options of `serveStomp()`. */
 export interface StompOptions extends Partial<AccessOptions> {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
 
+/** The server that `serveStomp()` opens. */
 export interface StompServer extends AsyncDisposable {
   /** The address that the server listens on, as `HOST:PORT`. WebSocket clients use the same address. */
   readonly address: string

@@ -1,6 +1,6 @@
 /**
  * Atomic commits of sends and acknowledgements over several queues. A commit is first written to the journal, a
- * replicated topic, and is then applied. See docs/architecture/commits.md.
+ * replicated topic, and is then applied. See docs/internals/queues.md.
  *
  * - `format.ts` defines the journal's records, and `journal.ts` reads them.
  * - `effects.ts` applies a commit.

@@ -1,6 +1,6 @@
 /**
  * Finishes the commits that their authors have left unfinished. Every peer that stores the journal does this. See
- * docs/architecture/commits.md, "Finishing a commit".
+ * docs/internals/queues.md, "Finishing a commit".
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'

@@ -1,7 +1,7 @@
 /**
  * Implements consumer groups. The members of a group share the records of a topic across peers, without a coordinator
  * (G7). This module owns the control topic of each group, `$groups.TOPIC.GROUP`, and rejects invalid messages on it.
- * See docs/architecture/groups.md, "Groups", for the rules.
+ * See docs/internals/queues.md, "Groups", for the rules.
  * - `membership/` decides who holds each slot, and `journal/` reads and writes the control topic.
  * - `delivery/` serves consumers, `progress/` tracks acknowledgements, and `cleanup/` frees the disk.
  * - `lending/` and `picking/` move records between members.

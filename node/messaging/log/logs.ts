@@ -1,7 +1,7 @@
 /**
  * The entry point of the module for ordered logs. It wires the parts, and tracks the leaders. Batches are
  * sent and stored like the batches of topics. A replica never votes or acknowledges a batch before the data is on disk,
- * and safety never depends on clocks. See docs/architecture/logs.md.
+ * and safety never depends on clocks. See docs/internals/logs.md.
  *
  * - An append flows from `log.ts` (the public API) through `appender.ts` (retries) to `lead.ts` on the leader.
  * - `replicas.ts` opens and removes replicas, and `dispatch.ts` routes the messages of other peers.

@@ -2,7 +2,7 @@
  * Does the background work for durable queues, even if no client is connected:
  * - Each peer opens the queues that it stores, so that messages expire and length limits are enforced.
  * - One peer of the cluster deletes an unused queue, if the queue's rules require that.
- * See docs/architecture/queue-rules.md, "Duties".
+ * See docs/internals/queues.md, "Duties".
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'

@@ -1,6 +1,6 @@
 /**
  * Decides which engine a new queue gets, and keeps the settings of the queues that are on a log. See
- * docs/architecture/log-queues.md, "Choosing the engine".
+ * docs/internals/queues.md, "Choosing the engine".
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'

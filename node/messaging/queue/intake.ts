@@ -1,6 +1,6 @@
 /**
  * Applies the rules of a durable queue to each incoming message, whether it comes from `queue.send`, an exchange, a
- * gateway or dead-lettering. Temporary queues apply their own rules. See docs/architecture/queue-rules.md.
+ * gateway or dead-lettering. Temporary queues apply their own rules. See docs/internals/queues.md.
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { retainedText, sendHeaders } from '../../base/message/headers.ts'

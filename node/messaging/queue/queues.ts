@@ -1,6 +1,6 @@
 /**
- * Implements work queues, which have the same guarantees as consumer groups (G7). See docs/architecture/delivery.md,
- * "Queues and requests".
+ * Implements work queues, which have the same guarantees as consumer groups (G7). See docs/internals/queues.md,
+ * "Receiving and requests".
  */
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'

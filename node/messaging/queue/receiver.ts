@@ -1,4 +1,4 @@
-/** Serves the `receive()` calls of a queue. See docs/architecture/delivery.md, "Queues and requests". */
+/** Serves the `receive()` calls of a queue. See docs/internals/queues.md, "Receiving and requests". */
 
 import { raceSignal, sleep, waitAtMost } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'

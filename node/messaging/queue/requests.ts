@@ -1,4 +1,4 @@
-/** Implements request-reply on top of transient topics. See docs/architecture/delivery.md, "Queues and requests". */
+/** Implements request-reply on top of transient topics. See docs/internals/queues.md, "Receiving and requests". */
 import { z } from 'zod'
 import { closedError, GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'

@@ -1,6 +1,6 @@
 /**
  * Applies a change of SQS's retention period to the messages that already wait. A message stores its expiry as an
- * absolute time, and this file derives the present expiry from it. See docs/architecture/queue-rules.md.
+ * absolute time, and this file derives the present expiry from it. See docs/internals/queues.md.
  */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'

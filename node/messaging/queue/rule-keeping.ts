@@ -6,7 +6,7 @@
  * - usage.ts tracks the use of each queue across all peers.
  * - seats.ts enforces exclusive consumers and the single active consumer.
  * - duties.ts expires messages and deletes unused queues, even if no client is connected.
- * See docs/architecture/queue-rules.md.
+ * See docs/internals/queues.md.
  */
 
 import { waitAtMost } from '../../base/async.ts'

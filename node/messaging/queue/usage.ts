@@ -2,7 +2,7 @@
  * Tracks who uses a durable queue. Each peer counts its own consumers and remembers when it last used the queue. A
  * survey collects these figures from the other peers. Before a rule deletes a queue, the survey also places a hold:
  * each peer blocks new uses of the queue until the decision is made.
- * See docs/architecture/queue-rules.md, "Deleting by a rule".
+ * See docs/internals/queues.md, "Deleting by a rule".
  */
 import { z } from 'zod'
 import { within } from '../../base/async.ts'

@@ -1,7 +1,7 @@
 /**
  * Forwards dead letters. A dead letter goes to the dead-letter exchange if its queue has one, and otherwise to the
  * dead-letter queue or topic of its group. The peer on which a message becomes a dead letter does this, even if that
- * peer runs no gateway. See docs/architecture/queue-rules.md, "Dead letters".
+ * peer runs no gateway. See docs/internals/queues.md, "Dead letters".
  */
 
 import { GrapevineError } from '../../base/errors.ts'

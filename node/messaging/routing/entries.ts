@@ -1,5 +1,5 @@
 /**
- * Stores exchanges and bindings as registry entries. See docs/architecture/registry.md.
+ * Stores exchanges and bindings as registry entries. See docs/internals/claims.md.
  *
  * Each binding has its own entry, so that peers that bind at the same time do not overwrite each other's bindings.
  */

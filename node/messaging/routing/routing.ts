@@ -2,8 +2,8 @@
  * Implements exchanges. A publisher sends a message to an exchange, and the exchange's bindings select the queues.
  *
  * Every peer has all exchanges and bindings in its registry, so the publisher's own peer routes each message. The
- * routing table is built on first use, so it costs nothing on a peer that uses no exchanges. See
- * docs/architecture/registry.md, "Exchanges".
+ * routing table is built on first use, so it costs nothing on a peer that uses no exchanges.
+ * Topic and direct exchanges use a trie and a map. The other types examine every binding.
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { routingHeaders } from '../../base/message/headers.ts'

@@ -1,4 +1,4 @@
-/** Decides whether a schema is one that the catalog has. See docs/schemas.md, "Subjects, versions and ids". */
+/** Decides whether a schema is one that the catalog has. See docs/concepts/schemas.md, "Subjects, versions and ids". */
 import type { Catalog, Version } from './catalog.ts'
 import { sortedJson } from './compiled.ts'
 import type { Candidate, Compiler } from './compiler.ts'

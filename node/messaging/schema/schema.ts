@@ -1,6 +1,6 @@
 /**
  * The schemas of one namespace. This module is loaded on first use. It refuses invalid and incompatible schemas, and
- * the deletion of versions that are in use. It checks no permissions. See docs/architecture/schemas.md.
+ * the deletion of versions that are in use. It checks no permissions. See docs/internals/logs.md.
  *
  * - `journal.ts` keeps the changes in an ordered log, and `catalog.ts` is their result.
  * - `compiler.ts` turns a schema into a `Compiled`, which `avro/`, `json/`, `protobuf/` and `pulsar.ts` implement.

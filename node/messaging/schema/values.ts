@@ -1,4 +1,7 @@
-/** Finds the schema of a value, and checks or decodes the value with it. See docs/schemas.md, "Requiring a schema". */
+/**
+ * Finds the schema of a value, and checks or decodes the value with it. See docs/concepts/schemas.md, "Requiring a
+ * schema".
+ */
 import { limits } from '../../base/limits.ts'
 import type { Headers } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'

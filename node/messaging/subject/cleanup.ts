@@ -1,7 +1,7 @@
 /**
  * Removes the messages that no subscriber needs from this peer's log. A message is needed if it matches a filter of a
  * durable session that has not acknowledged it. Because the filters decide, an idle session holds nothing back.
- * See docs/architecture/subjects.md, "Removing messages".
+ * See docs/internals/topics.md, "Subjects".
  */
 import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'

@@ -2,7 +2,7 @@
  * Delivers the messages of one namespace to this peer's subscribers. One live reader follows the end of the log, and
  * matches each message against the filters of all subscribers that keep up. A subscriber without room leaves its reader
  * and remembers only an offset. When it has room again, another reader reads the log for it until it has caught up. No
- * reader ever waits for a subscriber. See docs/architecture/subjects.md.
+ * reader ever waits for a subscriber. See docs/internals/topics.md.
  */
 
 import { sleep } from '../../base/async.ts'

@@ -1,6 +1,6 @@
 /**
  * Remembers where the log has messages that were published again after a peer failed. The originals appear when that
- * peer returns, and can be far more than each subscriber remembers. See docs/architecture/subjects.md, "Exactly once".
+ * peer returns, and can be far more than each subscriber remembers. See docs/internals/topics.md, "Exactly once".
  */
 import { limits } from '../../base/limits.ts'
 

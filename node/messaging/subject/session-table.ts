@@ -1,6 +1,6 @@
 /**
  * The stored sessions of one namespace, read from a compacted topic. A session is a client id with its owner, and
- * optionally a will, filters and progress. See docs/architecture/subjects.md, "Sessions".
+ * optionally a will, filters and progress. See docs/internals/topics.md, "Sessions".
  */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'

@@ -1,6 +1,6 @@
 /**
  * Subjects are names that cost nothing until a message is published to them. All messages of a namespace are stored in
- * one topic, with their subject as the key. See docs/architecture/subjects.md.
+ * one topic, with their subject as the key. See docs/internals/topics.md.
  *
  * - `space.ts` opens the topics of a namespace. `readers.ts` matches the messages against the subscribers' filters.
  * - `retained.ts` has the retained values, and `bindings.ts` leads messages into queues.

@@ -1,6 +1,6 @@
 /**
  * The clock by which records expire. It distrusts forward jumps of the wall clock for a while, so that a wrong clock
- * does not remove records. See docs/architecture/topics.md, "Retention".
+ * does not remove records. See docs/internals/topics.md, "Retention".
  */
 import type { StateDb } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'

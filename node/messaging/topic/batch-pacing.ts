@@ -4,7 +4,7 @@
  * because a batch costs a friend about as much with one record as with a hundred.
  *
  * The delay is measured with probes: batches that friends confirm at once. The class has no clock or I/O of its own.
- * See docs/architecture/topics.md, "Publishing and confirmation".
+ * See docs/internals/topics.md, "Publishing and confirmation".
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'

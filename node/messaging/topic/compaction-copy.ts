@@ -1,6 +1,6 @@
 /**
  * Compaction republishes old records as copies. A header in each copy identifies the original, so that readers treat
- * the two as the same record. See docs/architecture/topics.md, "Compaction".
+ * the two as the same record. See docs/internals/topics.md, "Compaction".
  */
 
 import { movedHeader } from '../../base/message/headers.ts'

@@ -1,6 +1,6 @@
 /**
  * Pure logic that finds the live records, which compaction must keep: the newest record of each key, and unexpired
- * records without a key. See docs/architecture/topics.md, "Compaction".
+ * records without a key. See docs/internals/topics.md, "Compaction".
  */
 import { isNewer, type RecordPlace } from './table-order.ts'
 

@@ -2,7 +2,7 @@
  * Compacts topics that have the setting `compact`. Removes records that a newer record with the same key has replaced,
  * after republishing the few old records that would block the removal of their segments. A peer removes a record only
  * if its own log holds the replacement, so peers need not coordinate.
- * See docs/architecture/topics.md, "Compaction".
+ * See docs/internals/topics.md, "Compaction".
  */
 import { limits } from '../../base/limits.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'

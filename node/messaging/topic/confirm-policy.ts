@@ -1,4 +1,4 @@
-/** Decides which copies a publish waits for. See docs/architecture/topics.md, "Publishing and confirmation". */
+/** Decides which copies a publish waits for. See docs/internals/topics.md, "Publishing and confirmation". */
 import type { ConfirmOptions } from './confirm.ts'
 import type { ZoneCopy } from './zone-copy.ts'
 

@@ -1,6 +1,6 @@
 /**
  * Compacts the `$cursors.` control topics. Removes the older half of a log, after republishing any cursor state that
- * appears only there. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
+ * appears only there. See docs/internals/topics.md, "Subscriptions".
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'

@@ -2,7 +2,7 @@
  * A cursor records which records a subscription does not need: those that it has acknowledged ("done"), and those
  * published before its start. It identifies records by feed and index, which are the same on every peer, so cursors
  * from different peers can be merged. The class has no clock or I/O of its own.
- * See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
+ * See docs/internals/topics.md, "Subscriptions".
  */
 import { isDeepStrictEqual } from 'node:util'
 import { limits } from '../../base/limits.ts'

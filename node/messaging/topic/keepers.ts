@@ -1,6 +1,6 @@
 /**
  * Decides whether this peer is a keeper of a topic (one of its assigned replicas), and whether the keepers hold enough
- * for this peer to delete its own copy. See docs/architecture/topics.md, "Which topics a peer carries".
+ * for this peer to delete its own copy. See docs/internals/topics.md, "Placement".
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'

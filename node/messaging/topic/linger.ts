@@ -1,6 +1,6 @@
 /**
  * Decides whether a batch lingers, that is, waits for more records before it is sent.
- * See docs/architecture/topics.md, "Publishing and confirmation".
+ * See docs/internals/topics.md, "Publishing and confirmation".
  */
 
 import { limits } from '../../base/limits.ts'

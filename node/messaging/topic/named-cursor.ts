@@ -1,6 +1,6 @@
 /**
  * The cursor of a named subscription. It is saved in the state database, and shared with other peers through a control
- * topic. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
+ * topic. See docs/internals/topics.md, "Subscriptions".
  */
 
 import { Serial } from '../../base/async.ts'

@@ -1,7 +1,7 @@
 /**
  * Reads all topics that match a pattern as one subscription. A topic only signals that it may have records, and is read
  * when the consumer asks for more. Topics are read round-robin, one batch at a time.
- * See docs/architecture/topics.md, "Patterns".
+ * See docs/internals/topics.md, "Tables and patterns".
  */
 import { isError } from '../../base/errors.ts'
 import { awaitedElsewhere, expecting, operatingErrors, type Tasks } from '../../base/tasks.ts'

@@ -1,6 +1,6 @@
 /**
  * Implements the read-only topics that stand for a pattern. Finds the matching topics, and prevents two open
- * subscriptions with the same name from reading the same topic. See docs/architecture/topics.md, "Patterns".
+ * subscriptions with the same name from reading the same topic. See docs/internals/topics.md, "Tables and patterns".
  */
 import { checkWhere } from '../../base/message/where.ts'
 import type { GroupPosition, Subscription, Topic, TopicName } from '../../base/types.ts'

@@ -1,7 +1,7 @@
 /**
  * Replica placement: decides which topics this peer carries (fetches and stores in full), and tracks why. A topic that
  * this peer only publishes to is held as `own`, which means that no other peer's batches are fetched into it.
- * See docs/architecture/topics.md, "Which topics a peer carries".
+ * See docs/internals/topics.md, "Placement".
  */
 
 import { limits } from '../../base/limits.ts'

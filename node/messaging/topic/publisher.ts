@@ -1,6 +1,6 @@
 /**
  * Publishes to one topic. Queues records, then seals (signs), sends and writes one batch at a time. Several batches can
- * await confirmation at once. See docs/architecture/topics.md, "Publishing and confirmation".
+ * await confirmation at once. See docs/internals/topics.md, "Publishing and confirmation".
  */
 
 import { Wakeup } from '../../base/async.ts'

@@ -1,6 +1,6 @@
 /**
  * Retention: decides which records this peer removes, and when. `#ruleOf` chooses the rule for each kind of topic.
- * See docs/architecture/topics.md, "Retention".
+ * See docs/internals/topics.md, "Retention".
  */
 
 import { Serial } from '../../base/async.ts'

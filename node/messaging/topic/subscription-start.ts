@@ -1,6 +1,6 @@
 /**
  * Finds a subscription's start position. A named subscription resumes where it stopped, on any peer. A new subscription
- * starts at `from`. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
+ * starts at `from`. See docs/internals/topics.md, "Subscriptions".
  */
 import { isDeepStrictEqual } from 'node:util'
 import { limits } from '../../base/limits.ts'

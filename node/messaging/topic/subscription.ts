@@ -1,6 +1,6 @@
 /**
  * A subscription to one topic. It consists of a read position in the local log, and a cursor that lists the records to
- * skip. See docs/architecture/topics.md, "Subscriptions and their acknowledgements".
+ * skip. See docs/internals/topics.md, "Subscriptions".
  */
 import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'

@@ -1,6 +1,6 @@
 /**
  * Catches up with friends on a topic, for reads that must be complete. A timeout is an error, because the peer cannot
- * know which records it lacks. See docs/architecture/topics.md, "Tables".
+ * know which records it lacks. See docs/internals/topics.md, "Tables and patterns".
  */
 import { GrapevineError } from '../../base/errors.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'

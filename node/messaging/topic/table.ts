@@ -1,7 +1,7 @@
 /**
  * A table is a live map with the newest value of each key in a topic. It is built from a subscription that starts at
  * the earliest record, and that may belong to a peer in another process.
- * See docs/architecture/topics.md, "Tables".
+ * See docs/internals/topics.md, "Tables and patterns".
  */
 import { closedError } from '../../base/errors.ts'
 import type { CodecName, Message, Subscription, Table, TableChange } from '../../base/types.ts'

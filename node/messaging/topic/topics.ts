@@ -1,6 +1,6 @@
 /**
  * Owns the publishers and subscriptions of all topics on a peer, and shuts them down in the right order.
- * See docs/architecture.md, "The path of a record".
+ * See docs/internals/overview.md, "The path of a record".
  */
 
 import { sleep } from '../../base/async.ts'

@@ -1,6 +1,6 @@
 /**
  * Decides whether a publish must wait for a copy outside the publisher's zone, and which peers can provide that copy.
- * See docs/architecture/topics.md, "Confirmation across zones".
+ * See docs/internals/topics.md, "Publishing and confirmation".
  */
 
 import type { PeerId } from '../../base/types.ts'

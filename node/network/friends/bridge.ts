@@ -1,6 +1,6 @@
 /**
  * When the carriers of a topic (the peers that store it) cannot reach each other, asks a friend to store the topic too
- * and so act as a bridge between them. See docs/architecture/peers.md, "Bridges".
+ * and so act as a bridge between them. See docs/internals/mesh.md, "Bridges".
  */
 
 import { limits } from '../../base/limits.ts'

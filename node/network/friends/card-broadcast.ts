@@ -1,7 +1,7 @@
 /**
  * Floods new presence cards to all friends, and recovers lost cards by exchanging digests (lists of peers with the
  * times of their newest cards). In a large mesh, `card-prints` narrows the digests down to the cards that differ.
- * See docs/architecture/peers.md, "How cards spread".
+ * See docs/internals/mesh.md, "Presence cards".
  */
 
 import { limits } from '../../base/limits.ts'

@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes the frames of `/grapevine/friends/1`. See docs/architecture.md, "Messages on the wire".
+ * Encodes and decodes the frames of `/grapevine/friends/1`. See docs/internals/overview.md, "Messages on the wire".
  *
  *   Frame { oneof { Cards cards = 1; Digest digest = 2; Want want = 3; Carry carry = 4; Ping ping = 5; Ping pong = 6;
  *                   Bye bye = 7; Ask ask = 8; Answer answer = 9; Cards renewals = 10; Want reach = 11;
@@ -46,13 +46,18 @@ const printBytes = 4
 export type ByeReason = 'enough' | 'leaving' | 'misbehaved'
 
 export type FriendFrame =
+  /** A renewal shows that an unchanged card's peer is alive, and omits its topics. */
   | { type: 'cards' | 'renewals'; items: CardItem[] }
+  /** The issue times of the sender's cards. The receiver replies with its own digest, marked as `answer`. */
   | { type: 'digest'; entries: DigestEntry[]; answer: boolean }
+  /** Cards whose peers may be dead. The receiver forwards them, and drops each that is not replaced in time. */
   | { type: 'suspect'; entries: DigestEntry[] }
   | { type: 'prints'; range: CardRange; prints: number[] }
   /** Asks for a digest of some parts of the range. `parts` has one bit for each part. */
   | { type: 'list'; range: CardRange; parts: number }
+  /** `want` requests cards. `reach` asks to which of the peers the receiver is connected, and `reached` replies. */
   | { type: 'want' | 'reach' | 'reached'; peers: PeerId[] }
+  /** Asks the receiver to store a topic. `extra` asks for a copy beyond the replication factor. */
   | { type: 'carry'; topic: TopicName; extra: boolean }
   /**
    * `path` lists the peers to forward this frame to, from last to first. `found` is the carrier that a search found.
@@ -69,6 +74,7 @@ export type FriendFrame =
   | { type: 'call'; message: Uint8Array }
   /** A peer-level heartbeat that renews the leases of idle groups. See `node/messaging/group/membership/pulses.ts`. */
   | { type: 'pulse'; run: number; isWanted: boolean }
+  /** A question to all peers, with the hops that it may still travel. */
   | { type: 'ask'; id: Uint8Array; hops: number; question: Uint8Array }
   | { type: 'answer'; id: Uint8Array; key: Uint8Array; answer: Uint8Array; signature: Uint8Array }
 

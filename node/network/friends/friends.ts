@@ -1,6 +1,6 @@
 /**
  * Chooses this peer's friends (the peers that it is directly connected to), and runs the protocol
- * `/grapevine/friends/1` with them. See docs/architecture/peers.md, "Choosing friends".
+ * `/grapevine/friends/1` with them. See docs/internals/mesh.md, "Choosing friends".
  *
  * - Choosing: `view` collects discovered peers, join addresses, remembered peers and presence cards. `policy` decides,
  *   and `dialler` and `friendships` carry out the decisions on the host.

@@ -1,6 +1,6 @@
 /**
  * Decides which peers to dial and which friends to disconnect. `decide` is a pure function that runs after every change
- * and once a second. The rules are in docs/architecture/peers.md, "Choosing friends".
+ * and once a second. The rules are in docs/internals/mesh.md, "Choosing friends".
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'

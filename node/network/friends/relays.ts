@@ -1,6 +1,6 @@
 /**
  * Finds out which friends cannot dial this peer, and keeps reservations with two of those friends. Other peers learn
- * the relays from this peer's presence card. See docs/architecture/internet.md, "Relays".
+ * the relays from this peer's presence card. See docs/internals/mesh.md, "Relays".
  */
 import type { Connection } from '@libp2p/interface'
 import { isPrivate } from '@libp2p/utils'

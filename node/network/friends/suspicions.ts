@@ -1,7 +1,7 @@
 /**
  * Tells all peers that the issuer of a long-lived card may be dead, because such a card would take too long to expire.
  * `presence` drops a suspected card unless its issuer replaces the card in time. Ordinary cards are never suspected.
- * See docs/architecture/large-meshes.md, "Noticing dead peers".
+ * See docs/internals/mesh.md, "Noticing dead peers".
  */
 
 import { limits } from '../../base/limits.ts'

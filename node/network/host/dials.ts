@@ -1,7 +1,7 @@
 /**
  * Dials the addresses of a peer in a staggered race, as in Happy Eyeballs (RFC 8305). When one address wins, attempts
  * that have already reached a host are allowed to finish. If they were aborted, the remote side would see a failed
- * handshake and report a wrong cluster secret. See docs/architecture/peers.md, "Connections and encryption".
+ * handshake and report a wrong cluster secret. See docs/internals/mesh.md, "Connections and encryption".
  *
  * libp2p tries addresses one after another, so the address of a Docker or VPN interface would delay the working one.
  */

@@ -1,5 +1,5 @@
 /**
- * Configures gossipsub with limits, and works around its faults. See docs/architecture/peers.md, "Connections and
+ * Configures gossipsub with limits, and works around its faults. See docs/internals/mesh.md, "Connections and
  * encryption".
  */
 import { type GossipSub, type GossipSubComponents, gossipsub, StrictNoSign } from '@chainsafe/libp2p-gossipsub'

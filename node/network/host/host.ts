@@ -1,7 +1,7 @@
 /**
  * Wraps libp2p and owns the connections. Only peers with the same cluster secret can connect. The host never dials on
- * its own initiative, because `node/network/friends` chooses the peers. See docs/architecture/peers.md, "Connections
- * and encryption".
+ * its own initiative, because `node/network/friends` chooses the peers. See docs/internals/mesh.md, "Connections and
+ * encryption".
  *
  * - Start-up: assemble, gossipsub, muxer, transport, noise. library and self-test check the libp2p internals.
  * - Dialling: dials, address, deadline, preference.

@@ -1,6 +1,6 @@
 /**
  * A link is a long-lived stream of length-prefixed frames. There is one link for each connected peer and protocol. See
- * docs/architecture/peers.md, "Connections and encryption".
+ * docs/internals/mesh.md, "Connections and encryption".
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import * as lp from 'it-length-prefixed'

@@ -1,6 +1,6 @@
 /**
  * Tunes the yamux stream multiplexer. It adds limits, sends fewer window updates, grows receive windows, splits large
- * frames, and gives every stream a turn to send. See docs/architecture/peers.md, "Connections and encryption".
+ * frames, and gives every stream a turn to send. See docs/internals/mesh.md, "Connections and encryption".
  */
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'

@@ -1,7 +1,7 @@
 /**
  * The Noise encryption protocol with faster ciphers, which encrypt frames into pooled buffers. With ChaCha20-Poly1305
  * it is compatible with libp2p's `/noise`. Every other cipher has its own protocol name. See
- * docs/architecture/peers.md, "Connections and encryption".
+ * docs/internals/mesh.md, "Connections and encryption".
  *
  * A small frame takes 1 µs, against 3 to 6 µs in @libp2p/noise 17.0, which allocates memory for each frame.
  */

@@ -1,6 +1,6 @@
 /**
  * Stretches timeouts for distant peers. A timeout is a fixed minimum or a number of measured round trips, whichever is
- * longer. The measurements come from the friends' pings. See docs/zones.md, "Distant zones".
+ * longer. The measurements come from the friends' pings. See docs/operate/sites.md, "Distant zones".
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'

@@ -1,4 +1,4 @@
-/** Decides how often a peer renews its card, and how long the card is valid. See docs/architecture/large-meshes.md. */
+/** Decides how often a peer renews its card, and how long the card is valid. See docs/internals/mesh.md. */
 import { limits } from '../../base/limits.ts'
 import type { Card } from './card.ts'
 

@@ -1,4 +1,4 @@
-/** Issues and renews this peer's presence card. See docs/architecture/topics.md, "Presence cards". */
+/** Issues and renews this peer's presence card. See docs/internals/mesh.md, "Presence cards". */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'

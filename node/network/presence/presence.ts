@@ -1,7 +1,7 @@
 /**
  * Tracks the peers of the cluster and the topics that each peer stores. Every peer periodically announces itself with a
  * signed presence card. This class holds the cards of other peers, `own-card` issues this peer's card, and
- * `friends/card-broadcast` forwards the cards. See docs/architecture/topics.md, "Presence cards".
+ * `friends/card-broadcast` forwards the cards. See docs/internals/mesh.md, "Presence cards".
  */
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'

@@ -1,4 +1,4 @@
-/** Ranks peers as the replicas of a topic. See docs/architecture/topics.md, "Keepers". */
+/** Ranks peers as the replicas of a topic. See docs/internals/topics.md, "Placement". */
 import { hash } from 'node:crypto'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Card } from './card.ts'

@@ -1,7 +1,7 @@
 /**
  * Distributes new batches to all carriers of a topic (the peers that store it), either directly or by gossip. Also
  * handles the unrequested batches that other peers distribute.
- * See docs/architecture/batches.md, "How batches travel".
+ * See docs/internals/store.md, "Replication".
  */
 import { TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
 import { limits } from '../../base/limits.ts'

@@ -1,7 +1,7 @@
 /**
  * Anti-entropy with one friend. The peers first exchange prints (an 8-byte fingerprint of each topic). Where the prints
  * differ, they exchange frontiers (the range of batches held of each feed).
- * See docs/architecture/batches.md, "Comparing".
+ * See docs/internals/store.md, "Replication".
  */
 
 import { limits } from '../../base/limits.ts'

@@ -1,4 +1,4 @@
-/** Detects and stops forked feeds (G6), and sends the proof to friends. See docs/architecture/batches.md, "Forks". */
+/** Detects and stops forked feeds (G6), and sends the proof to friends. See docs/internals/store.md, "Forks". */
 
 import { diskErrors, type Tasks } from '../../base/tasks.ts'
 import type { FeedId } from '../../base/types.ts'

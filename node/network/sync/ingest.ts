@@ -1,7 +1,7 @@
 /**
  * Verifies and stores batches from other peers. All new batches from other peers enter a log through this file. Batches
  * that arrive during a commit share the next commit and its signature check.
- * See docs/architecture/batches.md, "Verifying and storing".
+ * See docs/internals/store.md, "Replication".
  */
 
 import { limits } from '../../base/limits.ts'

@@ -1,6 +1,6 @@
 /**
  * Refetches batches that were lost to damage (G8), starting at the newest end of each hole. Also fetches batches that
- * may prove a fork. See docs/architecture/batches.md, "Refetching damaged batches".
+ * may prove a fork. See docs/internals/store.md, "Damage and repair".
  */
 
 import { limits } from '../../base/limits.ts'

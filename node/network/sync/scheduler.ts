@@ -1,7 +1,7 @@
 /**
  * A pure state machine that decides which batches to fetch from which friend. An offer is a range of batches that a
  * friend holds, and a want is our request for such a range. Comments cite the numbered rules in
- * docs/architecture/batches.md, "Choosing a friend to fetch from".
+ * docs/internals/store.md, "Choosing a friend to fetch from".
  */
 import { limits } from '../../base/limits.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'

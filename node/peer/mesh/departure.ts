@@ -1,7 +1,7 @@
 /**
  * Runs on a peer that is being removed. The peer hands its votes and replicas to other members, called its heirs, and
  * then leaves permanently. On all other peers, this class answers whether they store the leaving peer's records. See
- * docs/architecture/members.md, "Removing a member".
+ * docs/internals/claims.md, "Removing a member".
  */
 import { z } from 'zod'
 import { within } from '../../base/async.ts'

@@ -1,5 +1,5 @@
 /**
- * Lets operators list and remove the members of the cluster. See docs/architecture/members.md.
+ * Lets operators list and remove the members of the cluster. See docs/internals/claims.md.
  *
  * - `member-list.ts` lists the members and finds missing replicas.
  * - `members/holdings.ts` remembers the topics of absent members.

@@ -1,6 +1,6 @@
 /**
  * Removes a running or dead member from the cluster, unless the removal would lose data. See
- * docs/architecture/members.md, "Removing a member".
+ * docs/internals/claims.md, "Removing a member".
  */
 import { z } from 'zod'
 import { within } from '../../base/async.ts'

@@ -1,6 +1,6 @@
 /**
  * Verifies that batches form a valid hash chain within one feed, and builds fork proofs (G6). All functions are pure.
- * See docs/architecture/batches.md, "Heads and batches".
+ * See docs/internals/store.md, "Heads and batches".
  */
 import type { FeedId } from '../../base/types.ts'
 import { sameBytes, sha256 } from '../../base/wire/bytes.ts'

@@ -1,6 +1,6 @@
 /**
  * Group commit: all waiting batches share one write and one sync.
- * See docs/architecture/store.md, "Writing and syncing".
+ * See docs/internals/store.md, "Writing and syncing".
  *
  * Letting batches that no caller awaits linger for a later sync lowers the p99 latency by a sixth.
  */

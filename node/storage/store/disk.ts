@@ -1,6 +1,6 @@
 /**
  * Implements `Disk` on the real file system. Operations reject with Node's error codes.
- * See docs/architecture/store.md, "Writing and syncing".
+ * See docs/internals/store.md, "Writing and syncing".
  */
 import { constants, writevSync } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
@@ -108,7 +108,7 @@ export async function syncFolder(path: string): Promise<void> {
 
 /**
  * Performs small writes on the main thread while the disk is fast, which saves up to half of a write's latency. See
- * docs/architecture/store.md, "Writing and syncing".
+ * docs/internals/store.md, "Writing and syncing".
  */
 class Writer {
   readonly #policy: SyncPolicy | undefined

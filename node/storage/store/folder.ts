@@ -1,4 +1,4 @@
-/** The layout of a data directory. See docs/architecture/store.md, "Files on disk". */
+/** The layout of a data directory. See docs/internals/store.md, "Files on disk". */
 import { createHash } from 'node:crypto'
 import { Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'

@@ -4,7 +4,7 @@
  * frame  = magic u32 | crc32 u32 | headLen u32 | bodyLen u32 | firstOffset u64 | head | body      (little endian)
  *
  * A batch frame holds one batch, and its CRC covers all bytes after the CRC field. A skip frame covers a range of lost
- * batches, and its CRC covers only the frame header. See docs/architecture/store.md, "Files on disk".
+ * batches, and its CRC covers only the frame header. See docs/internals/store.md, "Files on disk".
  */
 import assert from 'node:assert/strict'
 import { crc32 } from 'node:zlib'

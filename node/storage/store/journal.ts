@@ -1,6 +1,6 @@
 /**
  * The write-ahead journal, which gives the appends of many logs one sync. A checkpoint syncs their segments, and then
- * removes the journal's file. See docs/architecture/store.md, "The journal".
+ * removes the journal's file. See docs/internals/store.md, "The journal".
  *
  * With 100 logs, a prototype made 20,400 writes of 3 KB per second, against 6,800 with a sync for each file. With 5 ms
  * added to each sync, it made 9,100, against 710 on four threads and 5,100 on 32. With three logs, it gained nothing.

@@ -1,6 +1,6 @@
 /**
  * Decides for each append whether its own file or the journal is synced. Callers see the guarantees of `Disk` either
- * way. See docs/architecture/store.md, "The journal".
+ * way. See docs/internals/store.md, "The journal".
  */
 import { limits } from '../../base/limits.ts'
 import type { Disk, DiskFile, WriteOptions } from '../../base/ports.ts'

@@ -1,7 +1,7 @@
 /**
  * Writes refetched batches back into a log's damaged regions. Repair steps run one at a time, concurrently with
  * appends. A region is a damaged byte range in a segment, and a hole is a run of missing batches in a feed.
- * See docs/architecture/store.md, "Damage and repair".
+ * See docs/internals/store.md, "Damage and repair".
  */
 
 import { Serial } from '../../base/async.ts'

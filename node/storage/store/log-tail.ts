@@ -1,4 +1,4 @@
-/** Appends frames to a log, and starts new segments. See docs/architecture/store.md, "Writing and syncing". */
+/** Appends frames to a log, and starts new segments. See docs/internals/store.md, "Writing and syncing". */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { DiskFile } from '../../base/ports.ts'

@@ -1,6 +1,6 @@
 /**
  * Loads a log at startup, and classifies each byte range that fails its checksum as an unfinished write or as damage.
- * An I/O error rejects, and never counts as damage. See docs/architecture/store.md, "Damage and repair".
+ * An I/O error rejects, and never counts as damage. See docs/internals/store.md, "Damage and repair".
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'

@@ -1,6 +1,6 @@
 /**
  * Works out which refetched batches belong in which damaged regions, by matching byte sizes and record counts.
- * See docs/architecture/store.md, "Damage and repair".
+ * See docs/internals/store.md, "Damage and repair".
  */
 import type { Batch } from '../../base/wire/head.ts'
 import { frameBytes, frameHeaderBytes } from './frame.ts'

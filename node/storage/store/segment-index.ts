@@ -7,7 +7,7 @@
  *
  * The CRC covers all bytes after the CRC field. Feeds are numbered in order of their first appearance. A head is stored
  * only where a feed begins, ends or skips a number in this segment.
- * See docs/architecture/store.md, "Files on disk".
+ * See docs/internals/store.md, "Files on disk".
  */
 import { crc32 } from 'node:zlib'
 import type { Disk } from '../../base/ports.ts'

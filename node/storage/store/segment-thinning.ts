@@ -1,6 +1,6 @@
 /**
  * Thinning removes batches from a finished segment anywhere in a log. The remaining batches keep their offsets.
- * See docs/architecture/store.md, "Thinning".
+ * See docs/internals/store.md, "Thinning".
  */
 import { limits } from '../../base/limits.ts'
 import type { DiskFile } from '../../base/ports.ts'

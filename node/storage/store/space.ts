@@ -1,6 +1,6 @@
 /**
- * Watches the free space of the disk, and decides which writes may use what is left. See docs/architecture/store.md,
- * "A full disk".
+ * Watches the free space of the disk, and decides which writes may use what is left. See docs/internals/store.md, "A
+ * full disk".
  */
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'

@@ -26,8 +26,8 @@ interface PutGroup {
 type Level = ClassicLevel<string, Uint8Array>
 
 /**
- * Opens the state database, in memory if `folder` is null. A damaged database is repaired, because all of its contents
- * can be rebuilt. If a `clock` is given, the database is compacted after each burst of writes. Rejects with
+ * Opens the state database, in memory if `folder` is null. A damaged database is repaired, which can lose some of its
+ * entries. If a `clock` is given, the database is compacted after each burst of writes. Rejects with
  * `FolderInUse` or `StorageFailed`.
  */
 export async function openState(folder: string | null, clock?: Clock): Promise<StateDb> {
@@ -159,7 +159,7 @@ const writes = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
 
 /**
  * Serialises writes, and reopens the database after a failed write, because LevelDB would otherwise lose later writes.
- * See docs/architecture/store.md, "Writing and syncing".
+ * See docs/internals/store.md, "Writing and syncing".
  */
 export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>, room?: StateRoom): StateDb {
   let last: Promise<unknown> = Promise.resolve()

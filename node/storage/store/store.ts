@@ -8,7 +8,7 @@
  *     repair   recover, scrub or a read finds damage → LogRepair
  *
  * The store refuses a directory that is in use, has a newer format, or is not Grapevine's. Callers verify signatures.
- * See docs/architecture/store.md, "Files on disk", "Writing and syncing" and "Damage and repair".
+ * See docs/internals/store.md, "Files on disk", "Writing and syncing" and "Damage and repair".
  */
 
 import { isError } from '../../base/errors.ts'

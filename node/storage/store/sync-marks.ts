@@ -7,7 +7,7 @@
  * slot = crc32 u32 | 0 u32 | start of the topic's sha256, 16 bytes | offset f64      (little endian)
  *
  * The marks themselves are not synced. After a power cut, a mark may be behind its log, but it is never ahead. See
- * docs/architecture/store.md, "The end of a log".
+ * docs/internals/store.md, "The end of a log".
  */
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'

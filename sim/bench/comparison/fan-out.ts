@@ -1,6 +1,7 @@
 /**
  * Measures fan-out from one publisher to several subscribers. The warm-up lasts several seconds, because JIT
- * compilation and memory use take that long to stabilise. See docs/architecture/measurements.md.
+ * compilation and memory use take that long to stabilise. The time runs from the first send to the slowest subscriber's
+ * last record. Timing single records would take a fifth of that time.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Consumption, Counted, Published } from '../client.ts'

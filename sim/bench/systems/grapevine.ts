@@ -17,7 +17,7 @@ export const settleMs = 6_000
 /** A client waits for connections to all other peers if there are at most `friendsMax`, or else to `friendsMin`. */
 const [friendsMin, friendsMax] = [4, 8]
 
-/** The retention limit that docs/performance.md recommends for peers that mostly forward records. */
+/** The retention limit that docs/reference/performance.md recommends for peers that mostly forward records. */
 const passedOnBytes = 64 * 2 ** 20
 const inMemory =
   'none: all peers in memory; what is fanned out is with another before it is confirmed, the newest 64 MiB are kept'

@@ -14,7 +14,7 @@ import { jarVersionIn } from './java.ts'
 import type { BrokerCommand } from './serving-peers.ts'
 import type { Client, Server, System } from './system.ts'
 
-/** The class path of Kafka and its libraries. docs/performance.md has the command that downloads them. */
+/** The class path of Kafka and its libraries. docs/reference/performance.md has the command that downloads them. */
 export const classPath = process.env.KAFKA_CLASSPATH ?? ''
 export const java = programOf('java') ?? 'java'
 const run = promisify(execFile)

@@ -8,7 +8,7 @@ import type { Server, System } from './system.ts'
 const main = join(import.meta.dirname, '../../../cli/main.ts')
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../../../package.json'), 'utf8'))
 
-/** The class path of ElasticMQ and its libraries. docs/performance.md has the command that downloads them. */
+/** The class path of ElasticMQ and its libraries. docs/reference/performance.md has the command that downloads them. */
 const classPath = process.env.ELASTICMQ_CLASSPATH ?? ''
 const java = programOf('java')
 

@@ -55,6 +55,7 @@ export interface RunningCommand {
   kill(): Promise<void>
 }
 
+/** A peer that a `Neighbourhood` has started. */
 export interface PeerProcess {
   readonly name: string
   readonly pid: number
@@ -73,6 +74,7 @@ export interface PeerProcess {
   stop(): Promise<number | string>
 }
 
+/** Starts peers and commands as real processes that discover only each other. */
 export class Neighbourhood {
   readonly root: string
   readonly #main: string

@@ -27,6 +27,7 @@ import { Neighbourhood } from './neighbourhood.ts'
 import { longEnough, RealPeers } from './target.ts'
 import { Wires } from './wires.ts'
 
+/** The options of `runReal()`. */
 export interface RealRunOptions {
   onProgress?(share: number): void
   signal?: AbortSignal

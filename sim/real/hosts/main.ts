@@ -1,4 +1,4 @@
-/** The entry point of `node sim/real/hosts/main.ts`. See docs/contributing.md, "Hosts that fail". */
+/** The entry point of `node sim/real/hosts/main.ts`. See docs/internals/contributing.md, "Hosts that fail". */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

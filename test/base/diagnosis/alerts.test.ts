@@ -71,10 +71,10 @@ else
 
 test('each rule has a case and a remedy, and a peer exports its metrics', async ({ use }) => {
   const metrics = await (await peerOf(use)).metrics()
-  const headings = readFileSync(join(root, 'docs/troubleshooting.md'), 'utf8').match(/^#+ .*/gm)
+  const headings = readFileSync(join(root, 'docs/operate/troubleshooting.md'), 'utf8').match(/^#+ .*/gm)
   const links = headings.map(
     (each) =>
-      `docs/troubleshooting.md#${each
+      `docs/operate/troubleshooting.md#${each
         .replace(/^#+ |`/g, '')
         .toLowerCase()
         .replaceAll(' ', '-')}`,

@@ -17,7 +17,7 @@ import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 
 const test = suite('incidents')
-const manual = readFileSync(join(import.meta.dirname, '../../../docs/troubleshooting.md'), 'utf8')
+const manual = readFileSync(join(import.meta.dirname, '../../../docs/operate/troubleshooting.md'), 'utf8')
 const MiB = 2 ** 20
 
 /** `far` has a disk and a memory that the test controls. The findings are those of `near`. */

@@ -1,4 +1,7 @@
-/** Runs the example of docs/activemq.md: a device publishes over MQTT, JMS selects, and a worker receives over SQS. */
+/**
+ * Runs the example of docs/protocols/activemq.md: a device publishes over MQTT, JMS selects, and a worker receives over
+ * SQS.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
@@ -9,7 +12,7 @@ import { run, start } from '../kafka/program.ts'
 import { compiled, testWithJava } from './java.ts'
 
 const test = suite('client')
-const blocks = blocksOf(pages.find(({ path }) => path === 'docs/activemq.md')?.text ?? '')
+const blocks = blocksOf(pages.find(({ path }) => path === 'docs/protocols/activemq.md')?.text ?? '')
 const ports = { openwire: 61616, mqtt: 1883, sqs: 9324 }
 
 await testWithJava(test, 'the example of the manual takes a reading from a device to a worker', async (tools) => {

@@ -1,4 +1,4 @@
-/** Runs the programs of docs/five-systems.md on three peers, one of which is killed on the way. */
+/** Runs the programs of docs/start/five-systems.md on three peers, one of which is killed on the way. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
@@ -9,7 +9,7 @@ import { run } from '../kafka/program.ts'
 import { clusterOf } from './cluster.ts'
 
 const test = suite('client')
-const text = pages.find(({ path }) => path === 'docs/five-systems.md')?.text ?? ''
+const text = pages.find(({ path }) => path === 'docs/start/five-systems.md')?.text ?? ''
 const [setUp, kafka, pulsar, jms, sqs, amqp, api] = blocksOf(text).map(({ code }) => code)
 const ports = { kafka: 9092, 'schema-registry': 8081, pulsar: 6650, openwire: 61616, sqs: 9324, amqp: 5672 }
 

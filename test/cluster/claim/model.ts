@@ -1,5 +1,5 @@
 /**
- * Explores all runs of the rules of claims within small bounds: docs/architecture/claims.md numbers the rules.
+ * Explores all runs of the rules of claims within small bounds: docs/internals/claims.md numbers the rules.
  *
  *     node test/cluster/claim/model.ts [--scenario=NAME] [--break=NAME|all]
  *

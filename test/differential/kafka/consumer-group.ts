@@ -93,10 +93,10 @@ export const consumerSteps = {
       topics: drawOffsets(run, state.topics),
     })
     await rng.pick([
-      // Peers answer differently if the group does not exist. See docs/kafka.md, "What is different".
+      // Peers answer differently if the group does not exist. See docs/protocols/kafka.md, "Differences".
       () => consumers.length > 0 && beat(run, state, member, rng.pick(wrongBeats)),
       () => beat(run, state, { id: 'new', instanceId: null }, { ...firstBeatOf(run, state), ...rng.pick(wrongFirsts) }),
-      // Peers accept a current member's commit in any version. See docs/kafka.md, "What is different".
+      // Peers accept a current member's commit in any version. See docs/protocols/kafka.md, "Differences".
       () => run.ask('offsetCommit', commit(), { min: rng.chance(0.8) || epoch === member.epoch ? 9 : 2 }),
       () => run.ask('offsetFetch', { groups }, { min: 9 }),
       () => run.ask('heartbeat', { groupId, memberId: 'stranger', generationId: 1 }),

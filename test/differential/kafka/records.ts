@@ -108,7 +108,7 @@ export const recordSteps = {
         ...[{ sequence: next + 1 }, { sequence: next - 1 }, { epoch: epoch - 1 }, { epoch: epoch + 1 }],
         ...[{ epoch: epoch + 1, sequence: 0 }, sent.at(-1), sent.at(-rng.int(2, 7))],
       ]
-      // Peers refuse a first batch whose sequence is not 0. See docs/kafka.md, "What is different".
+      // Peers refuse a first batch whose sequence is not 0. See docs/protocols/kafka.md, "Differences".
       const other = sent.length > 0 && rng.chance(0.45) && rng.pick(others)
       const batch = { producer: idempotent.producer, epoch, sequence: next, records, ...other }
       if (batch.epoch < 0) continue

@@ -72,7 +72,7 @@ export const transactionSteps = {
   async commitInTransaction(run: Run, { producers, topics, group: groupId }) {
     const { producer, ref } = senderOf(run, producers)
     const { transactionStates } = await run.send('describeTransactions', { transactionalIds: [ref.transactionalId] })
-    // In an open transaction, peers do not insist on `AddOffsetsToTxn`. See docs/kafka.md, "What is different".
+    // In an open transaction, peers do not insist on `AddOffsetsToTxn`. See docs/protocols/kafka.md, "Differences".
     const isOpen = transactionStates[0].transactionState === 'Ongoing'
     if (!producer.hasKip890 && (run.rng.chance(0.9) || isOpen)) await run.ask('addOffsetsToTxn', { ...ref, groupId })
     const request = { ...ref, groupId, topics: drawOffsets(run, topics) }

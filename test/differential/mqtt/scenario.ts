@@ -2,9 +2,9 @@
  * Plays a random scenario of three MQTT clients, and returns everything that they received. After each step, the
  * clients wait until the step has had all its effects, so the trace depends only on the seed.
  *
- * Scenarios leave out what docs/mqtt.md lists as different: a client never has overlapping filters, a repeated
- * subscription keeps its options No Local and Retain As Published, and the reason code "No matching subscribers" counts
- * as success. They also have no shared subscriptions, whose choice of a member is up to the server.
+ * Scenarios leave out what docs/protocols/mqtt.md lists as different: a client never has overlapping filters, a
+ * repeated subscription keeps its options No Local and Retain As Published, and the reason code "No matching
+ * subscribers" counts as success. They also have no shared subscriptions, whose choice of a member is up to the server.
  */
 import { Rng } from '../../../sim/world/random.ts'
 import { TestClient } from '../../gateway/mqtt/client.ts'

@@ -2,7 +2,7 @@
  * Generates selectors and messages for the comparison with ActiveMQ.
  *
  * The selectors mix types, leave out properties, overflow, divide by zero, and have syntax errors. They avoid the
- * differences that docs/selectors.md lists, which test/base/message/selector.test.ts checks instead.
+ * differences that docs/reference/selectors.md lists, which test/base/message/selector.test.ts checks instead.
  */
 import { hash } from 'node:crypto'
 import { type JmsFields, jmsHeadersOf, untypedJmsHeadersOf } from '../../../node/base/message/jms.ts'

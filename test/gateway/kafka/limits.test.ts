@@ -1,4 +1,4 @@
-/** Each limit that docs/kafka.md states, at the limit and just above it. The coordinator's counts are made small. */
+/** Each limit of Kafka clients, at the limit and just above it. The coordinator's counts are made small. */
 import * as assert from 'uvu/assert'
 import { blockHeaderBytes } from '../../../node/base/wire/block.ts'
 import { apis } from '../../../node/gateway/kafka/apis.ts'

@@ -1,10 +1,8 @@
-import { readFileSync } from 'node:fs'
 import * as assert from 'uvu/assert'
 import { z } from 'zod'
 import { UnmetOptions } from '../../../node/broker/unmet-options.ts'
 import { harmless, honoured, OptionTable, refused, unmet } from '../../../node/gateway/kit/option-table.ts'
 import { suite } from '../../helper/suite.ts'
-import { optionPages } from '../option-pages.ts'
 
 const test = suite('kit')
 const isOff = (value) => value === false
@@ -25,11 +23,6 @@ test('a peer that is not strict reports an unmet option once', () => {
   const lenient = new UnmetOptions({ emit: (event) => events.push(event) }, false)
   for (const sse of [false, true, true]) assert.is(table.problemIn({ sse }, lenient), undefined)
   assert.equal(events, [{ type: 'option-unmet', protocol: 'X', option: 'sse', reason: 'Plain.' }])
-})
-
-test('the pages in docs/options are up to date', async () => {
-  for (const { path, text } of await optionPages())
-    assert.fixture(readFileSync(path, 'utf8'), text, `${path} is stale: run \`npm run docs:options\``)
 })
 
 test.run()

@@ -1,4 +1,4 @@
-/** The limits of docs/mqtt.md, each at its value and just above. */
+/** The limits of MQTT clients, each at its value and just above. */
 import { generate } from 'mqtt-packet'
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'

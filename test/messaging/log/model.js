@@ -1,6 +1,6 @@
 /**
  * A model of the protocol of ordered logs: goes through all runs that fit some bounds, breadth first. Prints how many states there are and `ok`, or one of
- * the shortest runs that break a promise. Numbers in brackets are the rules in docs/architecture/logs.md.
+ * the shortest runs that break a promise. Numbers in brackets are the rules in docs/internals/logs.md.
  *
  *     node test/messaging/log/model.js                    all scenarios: about a minute, half a GB
  *     node test/messaging/log/model.js --break=stored     the same protocol with a mistake in it; --break=all tries each, --break=list names them

@@ -1,4 +1,6 @@
-/** Selectors are SQL92 conditions on the properties of a message, as JMS defines them. See docs/selectors.md. */
+/**
+ * Selectors are SQL92 conditions on the properties of a message, as JMS defines them. See docs/reference/selectors.md.
+ */
 import { matcherOf } from './compile.ts'
 import { readerOf, type Selectable } from './identifiers.ts'
 import { converted } from './operators.ts'

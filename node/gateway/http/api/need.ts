@@ -1,6 +1,6 @@
 /**
  * What a route demands of its caller. A rule reads the request before its shape is checked, so a name that is missing
- * or is no text is refused. See docs/http-api.md, "Permissions".
+ * or is no text is refused. See docs/reference/http-api.md, "Permissions".
  */
 import { defaultNamespace, namespaceOf } from '../../../base/wire/namespace.ts'
 import { ownerOf } from '../../../base/wire/schema.ts'

@@ -1,7 +1,7 @@
 /**
  * Serves Pulsar's WebSocket API. Each WebSocket is one producer, consumer or reader of one topic. `socket.ts` speaks
  * the WebSocket protocol, and `producing.ts` and `consuming.ts` translate between JSON and the producers and consumers
- * of the binary protocol. See docs/pulsar-admin.md, "WebSocket API".
+ * of the binary protocol. See docs/protocols/pulsar-admin.md, "WebSocket API".
  */
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'

@@ -1,6 +1,5 @@
 /**
- * Removes the fully acknowledged batches of one queue from its log. See docs/architecture/delivery.md, "Freeing the
- * disk".
+ * Removes the fully acknowledged batches of one queue from its log. See docs/internals/queues.md, "Freeing the disk".
  */
 import { limits } from '../../../base/limits.ts'
 import type { SegmentRange } from '../../../storage/store/topic-log.ts'

@@ -1,6 +1,6 @@
 /**
  * Determines whether a queue's topic has readers other than the queue, and announces this peer's subscriptions to other
- * peers. See docs/architecture/delivery.md, "Freeing the disk".
+ * peers. See docs/internals/queues.md, "Freeing the disk".
  */
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'

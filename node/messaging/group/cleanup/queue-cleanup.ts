@@ -1,7 +1,7 @@
 /**
  * Removes acknowledged records from disk. This runs for every queue that this peer stores, even if the peer has no
- * consumers. The queue's control topic shows which records are acknowledged. See docs/architecture/delivery.md,
- * "Freeing the disk".
+ * consumers. The queue's control topic shows which records are acknowledged. See docs/internals/queues.md, "Freeing the
+ * disk".
  */
 import { limits } from '../../../base/limits.ts'
 import { diskErrors, expecting, operatingErrors } from '../../../base/tasks.ts'

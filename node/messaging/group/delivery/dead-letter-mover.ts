@@ -1,5 +1,5 @@
 /**
- * Moves records to the dead letters, or discards them if the settings say so. See docs/architecture/delivery.md, "Dead
+ * Moves records to the dead letters, or discards them if the settings say so. See docs/internals/queues.md, "Dead
  * letters".
  */
 import { limits } from '../../../base/limits.ts'

@@ -1,7 +1,7 @@
 /**
  * Announces delivery attempts and acknowledgements to the other members. While one message is being written, new
  * entries are batched into the next message, so that a busy member writes few messages. See
- * docs/architecture/delivery.md, "Delivery to consumers".
+ * docs/internals/queues.md, "Delivery to consumers".
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'

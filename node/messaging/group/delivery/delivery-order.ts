@@ -1,7 +1,7 @@
 /**
  * Decides which record is delivered next, for first deliveries and redeliveries. Records wait in lanes. A lane is a
  * sequence of records that must be delivered one after another, such as the records of one key. Pure. See
- * docs/architecture/delivery.md, "Redelivery and order".
+ * docs/internals/queues.md, "Redelivery and order".
  */
 import { limits } from '../../../base/limits.ts'
 import type { GroupSettings } from '../../../base/types.ts'

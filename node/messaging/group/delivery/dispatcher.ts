@@ -1,7 +1,7 @@
 /**
  * Assigns records to this member's consumers. We announce each delivery attempt to the other members before the
  * consumer receives the record. The attempt is therefore counted even if the record crashes the consumer.
- * See docs/architecture/delivery.md, "Delivery to consumers".
+ * See docs/internals/queues.md, "Delivery to consumers".
  */
 
 import { limits } from '../../../base/limits.ts'

@@ -1,7 +1,7 @@
 /**
  * Detects duplicates. Records with the same deduplication id are grouped into deduplication windows by their send time.
  * Only one record of each window is delivered.
- * This file does no I/O. See docs/architecture/delivery.md, "Deduplication".
+ * This file does no I/O. See docs/internals/queues.md, "Deduplication".
  */
 import { limits } from '../../../base/limits.ts'
 import { commitDedupPrefix } from '../../../base/message/headers.ts'

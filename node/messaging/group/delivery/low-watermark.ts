@@ -1,6 +1,6 @@
 /**
  * Maintains the low watermark: the offset in the topic's log before which every record is acknowledged. See
- * docs/architecture/delivery.md, "Progress".
+ * docs/internals/queues.md, "Progress".
  */
 import type { FeedId } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'

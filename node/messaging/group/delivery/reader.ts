@@ -1,6 +1,6 @@
 /**
  * Reads the unacknowledged records of this member's slots from the log into the backlog. See
- * docs/architecture/delivery.md, "Delivery to consumers".
+ * docs/internals/queues.md, "Delivery to consumers".
  */
 import { limits } from '../../../base/limits.ts'
 import { diskErrors } from '../../../base/tasks.ts'

@@ -1,6 +1,6 @@
 /**
  * Settles a delivery that is identified by its receipt. This works on any member. It also works after the visibility
- * timeout, as long as no later delivery of the record is known. See docs/architecture/delivery.md, "Receipts".
+ * timeout, as long as no later delivery of the record is known. See docs/internals/queues.md, "Receipts".
  */
 import type { FeedId, PeerId } from '../../../base/types.ts'
 import type { WaitMessage } from '../journal/message.ts'

@@ -1,6 +1,6 @@
 /**
  * Removes old messages from a group's control topic once a snapshot covers them. This runs on every peer that stores
- * the topic. See docs/architecture/groups.md, "Control log and snapshots".
+ * the topic. See docs/internals/queues.md, "Control log and snapshots".
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'

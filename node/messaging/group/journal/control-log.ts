@@ -1,6 +1,6 @@
 /**
  * Writes messages to a group's control topic, and reads the messages of all members in the order in which they arrived
- * on this peer. See docs/architecture/groups.md, "Control log and snapshots".
+ * on this peer. See docs/internals/queues.md, "Control log and snapshots".
  */
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'

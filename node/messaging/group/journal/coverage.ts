@@ -1,6 +1,6 @@
 /**
  * Tracks which control messages this member knows, either because it has read them or because a snapshot covers them.
- * The file is pure. See docs/architecture/groups.md, "Control log and snapshots".
+ * The file is pure. See docs/internals/queues.md, "Control log and snapshots".
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId } from '../../../base/types.ts'

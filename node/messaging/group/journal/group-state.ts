@@ -1,7 +1,7 @@
 /**
  * The replicated state of a group: its settings, its start position, its progress, and the records that were delivered
  * twice. Members that have read the same messages have the same state, regardless of message order. See
- * docs/architecture/groups.md, "Seek and eras".
+ * docs/internals/queues.md, "Seek and eras".
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId, GroupSettings, PeerId } from '../../../base/types.ts'

@@ -1,6 +1,6 @@
 /**
  * Detects that this peer is cut off from all friends that store the control topic. A broken connection can still look
- * open for several seconds. See docs/architecture/delivery.md, "Peers that are cut off".
+ * open for several seconds. See docs/internals/queues.md, "Peers that are cut off".
  */
 
 import type { PeerId, TopicName } from '../../../base/types.ts'

@@ -1,5 +1,5 @@
 /**
- * Encodes and validates the messages on the control topic. See docs/architecture.md, "Messages on the wire".
+ * Encodes and validates the messages on the control topic. See docs/internals/overview.md, "Messages on the wire".
  *
  * Nearly all messages have the type `work`. That type therefore has a compact encoding, and is validated by hand
  * instead of by zod.

@@ -1,6 +1,6 @@
 /**
  * Periodically writes a snapshot of the group's state, so that older control messages can be removed. See
- * docs/architecture/groups.md, "Control log and snapshots".
+ * docs/internals/queues.md, "Control log and snapshots".
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'

@@ -1,6 +1,6 @@
 /**
  * Lets the members of a queue lend records to each other, and tracks how many records each member has. See
- * docs/architecture/delivery.md, "Work sharing between members of a queue".
+ * docs/internals/queues.md, "Lending".
  */
 
 import { limits } from '../../../base/limits.ts'

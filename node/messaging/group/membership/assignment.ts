@@ -1,6 +1,6 @@
 /**
  * Computes which live member should hold each slot. The assignment is recomputed before each heartbeat. This file does
- * no I/O and reads no clock. See docs/architecture/groups.md, "Slots".
+ * no I/O and reads no clock. See docs/internals/queues.md, "Slots".
  */
 import type { PeerId } from '../../../base/types.ts'
 import { sameList } from '../../../network/presence/card.ts'

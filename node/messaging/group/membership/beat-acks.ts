@@ -2,7 +2,7 @@
  * Tracks which members have received our heartbeats. This is used only in groups without a quorum.
  *
  * When a member claims slots or has just joined, the other members acknowledge its latest heartbeat in their own
- * heartbeats. See docs/architecture/groups.md, "Leases". This file does no I/O and reads no clock.
+ * heartbeats. See docs/internals/queues.md, "Leases". This file does no I/O and reads no clock.
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'

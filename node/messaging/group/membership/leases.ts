@@ -1,6 +1,6 @@
 /**
  * Decides which member may deliver the records of each slot. A member needs a lease on the slot, and each new lease has
- * a higher term. See docs/architecture/groups.md, "Leases".
+ * a higher term. See docs/internals/queues.md, "Leases".
  *
  * The file is pure. Call `tick` for each heartbeat of this member, and `onBeat` for each heartbeat of another member.
  */
@@ -324,7 +324,7 @@ export class Leases {
 
   tick(view: LeaseView): LeaseEffect[] {
     return this.#slots.flatMap((slot, number) => {
-      // If our own lease has expired, we lose the slot. See rule 4 in docs/architecture/groups.md, "Leases".
+      // If our own lease has expired, we lose the slot. See rule 4 in docs/internals/queues.md, "Leases".
       if (slot.holder === this.#me && slot.stage !== 'claimed' && !view.isLeaseValid)
         return this.#lose(number, undefined)
       this.#inherit(number, slot, view)
@@ -337,7 +337,7 @@ export class Leases {
 
   /**
    * Claims a slot that is assigned to us, if the slot is free or its holder is dead. See rule 1 in
-   * docs/architecture/groups.md, "Leases".
+   * docs/internals/queues.md, "Leases".
    */
   #claim(number: number, slot: Slot, view: LeaseView): [] {
     if (!view.mayClaim || !view.isEveryoneKnown || view.assignment[number] !== this.#me) return []
@@ -354,7 +354,7 @@ export class Leases {
 
   /**
    * Grants our pending claim, drops it, or repeats it under a higher term. See rules 2 and 5 in
-   * docs/architecture/groups.md, "Leases".
+   * docs/internals/queues.md, "Leases".
    */
   #advanceClaim(number: number, slot: Slot, claim: Claim, view: LeaseView): LeaseEffect[] {
     if (view.wasLastBeatWritten) claim.beatCount++
@@ -374,7 +374,7 @@ export class Leases {
 
   /**
    * Keeps a slot that we hold, or hands it over if the assignment names another member. See rule 7 in
-   * docs/architecture/groups.md, "Leases".
+   * docs/internals/queues.md, "Leases".
    */
   #keep(number: number, slot: Slot, view: LeaseView): LeaseEffect[] {
     const { now, isLeaving } = view
@@ -393,7 +393,7 @@ export class Leases {
   /**
    * Prepares the takeover of a slot. While the holder's heartbeat is overdue, the slot's heir keeps a provisional claim
    * in `heirClaim`. When the holder is dead, the provisional claim becomes a real claim. See rule 6 in
-   * docs/architecture/groups.md, "Leases".
+   * docs/internals/queues.md, "Leases".
    */
   #inherit(number: number, slot: Slot, view: LeaseView): void {
     const { heirClaim, holder } = slot
@@ -443,7 +443,7 @@ export class Leases {
 
   /**
    * Whether we may vote for the claim. In a group with a quorum, we vote for at most one claim in each term. We also do
-   * not vote while the slot has a live holder. See rule 5 in docs/architecture/groups.md, "Leases".
+   * not vote while the slot has a live holder. See rule 5 in docs/internals/queues.md, "Leases".
    */
   #mayVote({ holder, term, stage, isSecondHand }: Slot, claim: Announced, isLive: IsLive): boolean {
     if (!this.#hasQuorum || holder === undefined || holder === this.#me || holder === claim.peer) return true
@@ -461,7 +461,7 @@ export class Leases {
 
   /**
    * Takes a slot that was just handed over to us, unless another member holds or claims it. See rule 8 in
-   * docs/architecture/groups.md, "Leases".
+   * docs/internals/queues.md, "Leases".
    */
   #take(by: PeerId, [number, term, to]: HandedOverSlot, isLive: IsLive): LeaseEffect[] {
     const slot = this.#slots[number]

@@ -2,7 +2,7 @@
  * Decides how long a member must wait before it may claim slots. A member that has just joined or was paused does not
  * know which slots the other members hold. So it first listens to their heartbeats.
  *
- * This file does no I/O and reads no clock. See docs/architecture/groups.md, "Joining a group".
+ * This file does no I/O and reads no clock. See docs/internals/queues.md, "Joining a group".
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'
@@ -22,7 +22,7 @@ export class Listening {
   #firstBeat = Number.POSITIVE_INFINITY
   /**
    * The number of our latest heartbeat that every other member is certain to see before it takes a slot. See
-   * docs/architecture/groups.md, "Known claims".
+   * docs/internals/queues.md, "Leases".
    */
   #knownBeat = 0
 
@@ -51,7 +51,7 @@ export class Listening {
 
   /**
    * Returns false while we are waiting for control messages from a peer that may be a member of the group. See
-   * docs/architecture/groups.md, "Joining a group".
+   * docs/internals/queues.md, "Joining a group".
    */
   isEveryoneKnown(now: number): boolean {
     return now >= Math.min(this.#strangersUntil, this.#strangersUntilMax)

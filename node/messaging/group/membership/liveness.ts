@@ -1,7 +1,7 @@
 /**
  * Tracks which members are live, based on their heartbeats. A member is dead after it has been silent for one lease
  * duration. The silence starts when the member's last heartbeat first reaches any other member. This file does no I/O.
- * See docs/architecture/groups.md, "Joining a group".
+ * See docs/internals/queues.md, "Joining a group".
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'

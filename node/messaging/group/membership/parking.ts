@@ -4,7 +4,7 @@
  *
  * Parking breaks a feedback loop. An idle group may rest (stop its heartbeats) only when all of its heartbeats arrive
  * on time. But if many groups are awake, their heartbeats overload the peer and arrive late, so no group can rest. See
- * docs/architecture/groups.md, "Rest on a busy machine".
+ * docs/internals/queues.md, "Rest".
  */
 import { limits } from '../../../base/limits.ts'
 

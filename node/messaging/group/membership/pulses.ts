@@ -1,7 +1,7 @@
 /**
  * Sends and receives pulses. A pulse is one heartbeat for a whole peer. The members of idle groups rest, which means
  * that they stop writing their own heartbeats, and the pulses of their peer keep them alive instead. See
- * docs/architecture/groups.md, "Rest".
+ * docs/internals/queues.md, "Rest".
  */
 
 import { limits } from '../../../base/limits.ts'

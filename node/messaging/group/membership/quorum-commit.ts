@@ -1,6 +1,6 @@
 /**
  * Commits delivery attempts and acknowledgements in groups with a quorum. A message is committed when a majority of the
- * voters has it on disk. See docs/architecture/groups.md, "Quorum".
+ * voters has it on disk. See docs/internals/queues.md, "Quorum".
  */
 import { isError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/ports.ts'

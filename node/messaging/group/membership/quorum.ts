@@ -1,7 +1,7 @@
 /**
  * Maintains the list of voters, and tracks whether a majority of them receives our heartbeats. Only one member, the
  * editor, changes the list. The editor adds or removes one voter at a time. The file is pure. See
- * docs/architecture/groups.md, "Quorum".
+ * docs/internals/queues.md, "Quorum".
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'

@@ -1,7 +1,7 @@
 /**
  * Decides when a member of an idle group rests, and when it wakes again. A resting member writes no heartbeats.
  * Instead, its peer sends pulses: peer-wide heartbeats that keep all of its resting members alive. See
- * docs/architecture/groups.md, "Rest".
+ * docs/internals/queues.md, "Rest".
  */
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'

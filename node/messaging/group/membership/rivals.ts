@@ -1,6 +1,6 @@
 /**
  * Checks whether every peer that could be a member is certain to see what we wrote to a control topic. If so, a claim
- * can be granted without the usual waiting time. See docs/architecture/groups.md, "Known claims".
+ * can be granted without the usual waiting time. See docs/internals/queues.md, "Leases".
  */
 
 import { sleep } from '../../../base/async.ts'

@@ -1,6 +1,6 @@
 /**
  * Tracks one member's view of its group: which members are live, which member holds each slot, and which slots this
- * member may deliver. See docs/architecture/groups.md, "Joining a group".
+ * member may deliver. See docs/internals/queues.md, "Joining a group".
  *
  * The file is pure. `onBeat` applies a received heartbeat, and `tick` creates this member's next heartbeat.
  */
@@ -579,7 +579,7 @@ export class Roster {
   }
 
   /**
-   * Returns the members that must confirm that they have seen our claims. See rule 2 in docs/architecture/groups.md,
+   * Returns the members that must confirm that they have seen our claims. See rule 2 in docs/internals/queues.md,
    * "Leases".
    */
   #rivals(now: number): PeerId[] {

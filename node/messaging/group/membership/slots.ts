@@ -1,6 +1,6 @@
 /**
  * Maps records to slots, and decides which member should hold each slot. The functions are deterministic, so members
- * that see the same set of members compute the same result without communicating. See docs/architecture/groups.md,
+ * that see the same set of members compute the same result without communicating. See docs/internals/queues.md,
  * "Slots".
  */
 import type { FeedId, GroupType, PeerId } from '../../../base/types.ts'

@@ -1,4 +1,4 @@
-/** The types that the files of this directory share. See docs/architecture/selectors.md. */
+/** The types that the files of this directory share. See docs/internals/queues.md. */
 import type { FeedId } from '../../../base/types.ts'
 import type { AckHandler, Delivery, LoadedRecord } from '../delivery/delivery.ts'
 

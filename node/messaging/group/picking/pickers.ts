@@ -1,7 +1,7 @@
 /**
  * Delivers the records that a consumer must ask for by name: the records that match its selector, and the records of
  * message groups. Every member has the whole log, so the consumer's own member finds these records, and requests them
- * from the holders of their slots. See docs/architecture/selectors.md.
+ * from the holders of their slots. See docs/internals/queues.md.
  *
  * - `finder.ts` scans the log for candidates.
  * - `picker.ts` serves the consumers that share a selector, and `choice.ts` decides which candidates it requests.

@@ -1,6 +1,6 @@
 /**
  * The progress of a group: which records are done (acknowledged), and how often each unacknowledged record has been
- * delivered. Pure. This is a state-based CRDT (Shapiro and others 2011). See docs/architecture/delivery.md, "Progress".
+ * delivered. Pure. This is a state-based CRDT (Shapiro and others 2011). See docs/internals/queues.md, "Progress".
  */
 import { limits } from '../../../base/limits.ts'
 import type { FeedId } from '../../../base/types.ts'

@@ -1,7 +1,7 @@
 /**
  * Sends one application's records to the leader of one partition. Each record gets a sequence number. Until a response
  * arrives, the record is resent to every new leader. Leaders deduplicate by sequence number, so a resent record is not
- * appended twice. See docs/architecture/logs.md, "Appending".
+ * appended twice. See docs/internals/logs.md, "Appending".
  */
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'

@@ -1,4 +1,4 @@
-/** Reads a replica's records as blocks, and finds records by time. See docs/architecture/log-blocks.md, "Reading". */
+/** Reads a replica's records as blocks, and finds records by time. See docs/internals/logs.md, "Reading blocks". */
 import type { CodecName } from '../../../base/types.ts'
 import {
   blockAt,

@@ -1,6 +1,6 @@
 /**
  * Appends and reads blocks on any peer, whether or not that peer has a replica of the partition. A block is a
- * producer's batch of records (see `wire/block.ts`). See docs/architecture/log-blocks.md.
+ * producer's batch of records (see `wire/block.ts`). See docs/internals/logs.md.
  */
 
 import { limits } from '../../../base/limits.ts'

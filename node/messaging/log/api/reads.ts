@@ -3,7 +3,7 @@
  * - This peer has appended records through the leader, but the local replica has not received them yet.
  * - The local replica has just been opened, and has not yet learned from the leader where the log ends.
  *
- * See docs/architecture/logs.md, "Reading".
+ * See docs/internals/logs.md, "Reading".
  */
 
 import { waitAtMost } from '../../../base/async.ts'

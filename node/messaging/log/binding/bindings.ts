@@ -1,6 +1,6 @@
 /**
  * Binds logs to queues and exchanges. Each binding has a consumer group on its log, and a few peers join that group to
- * forward the records. See docs/architecture/log-groups.md, "Bindings".
+ * forward the records. See docs/internals/logs.md, "Bindings".
  */
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'

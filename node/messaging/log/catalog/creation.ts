@@ -1,4 +1,4 @@
-/** Creates logs, adds partitions to them, and deletes them. See docs/architecture/logs.md, "Names". */
+/** Creates logs, adds partitions to them, and deletes them. See docs/internals/logs.md, "Names". */
 
 import { sleep } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'

@@ -1,7 +1,7 @@
 /**
  * Maps names to logs. To create a log, a peer claims the log's name in the cluster, so that only one log gets the name.
  * The claim contains the log's signed registry entry. If the creator crashes before it publishes that entry, any other
- * peer can take the entry from the claim and publish it. See docs/architecture/logs.md, "Names".
+ * peer can take the entry from the claim and publish it. See docs/internals/logs.md, "Names".
  */
 
 import { closedError, GrapevineError } from '../../../base/errors.ts'

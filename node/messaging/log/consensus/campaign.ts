@@ -1,6 +1,6 @@
 /**
  * Runs the elections of one replica, including the pre-vote. This class also sends a follower's acknowledgements to its
- * leader. See docs/architecture/logs.md, "Electing a leader".
+ * leader. See docs/internals/logs.md, "Electing a leader".
  */
 
 import { Serial } from '../../../base/async.ts'
@@ -55,7 +55,7 @@ export class Campaign {
   readonly saves = new Serial()
   /**
    * True if this replica may have lost batches that it had acknowledged. See election rule 10 in
-   * docs/architecture/logs.md.
+   * docs/internals/logs.md.
    */
   isUnsure: boolean
   awaitsCopies = false
@@ -121,7 +121,7 @@ export class Campaign {
 
   /**
    * Performs a forced recovery. This replica becomes the leader without an election, and continues its own log as the
-   * only voter. See election rule 11 in docs/architecture/logs.md.
+   * only voter. See election rule 11 in docs/internals/logs.md.
    */
   async recover(): Promise<void> {
     const { me } = this.#options
@@ -143,7 +143,7 @@ export class Campaign {
   /**
    * Sends the leader an acknowledgement, which says how much of the log this replica has on disk. Sends no
    * acknowledgement if the replica has already moved on to a later term. See election rule 5 in
-   * docs/architecture/logs.md.
+   * docs/internals/logs.md.
    */
   reportHeld(): void {
     const { me, send } = this.#options
@@ -157,7 +157,7 @@ export class Campaign {
       return
     }
     // Before this replica acknowledges a batch, it adopts the batch's term and gives up any candidacy of its own. See
-    // election rules 3 and 5 in docs/architecture/logs.md.
+    // election rules 3 and 5 in docs/internals/logs.md.
     if (held.term > ballot.term || this.election.isCandidate) this.election.follow(held.term)
     if (this.#saved.term < held.term || this.#saved.held.term < held.term) {
       void this.savePromise().then(
@@ -177,7 +177,7 @@ export class Campaign {
    *
    * The opening matters because it lists the voters. If disk damage destroyed the opening here, this replica could
    * otherwise help an outdated set of voters to elect a second leader. See election rule 10 in
-   * docs/architecture/logs.md.
+   * docs/internals/logs.md.
    */
   get #requiredOpening(): Position {
     const { held, isAlone } = this.#saved
@@ -250,7 +250,7 @@ export class Campaign {
     if (!isPreVote) {
       this.election.vote(from, term)
       // After voting in a new term, this replica must stop leading any earlier term. See election rule 2 in
-      // docs/architecture/logs.md.
+      // docs/internals/logs.md.
       this.#replica.stepDown()
       try {
         await this.savePromise()
@@ -278,13 +278,13 @@ export class Campaign {
     this.election.onVote({ voter: from, term, held, isUnsure, signature })
     this.openFeed()
     // If the voter has batches that we lack, fetch them, because we may not count its vote until we have them. See
-    // election rule 3 in docs/architecture/logs.md.
+    // election rule 3 in docs/internals/logs.md.
     if (this.election.isCandidate && isLater(held, this.#replica.stored().chain.held)) fetch()
   }
 
   /**
    * Called when the leader confirms that this replica has caught up. Clears `isUnsure`, so that the replica's vote
-   * counts normally again. See election rule 10 in docs/architecture/logs.md.
+   * counts normally again. See election rule 10 in docs/internals/logs.md.
    */
   onCaughtUp(held: Position): void {
     if (!this.isUnsure || this.election.ballot.term !== held.term || !this.#replica.stored().chain.has(held)) return

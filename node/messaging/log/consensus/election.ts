@@ -1,6 +1,6 @@
 /**
  * Holds the election state of one replica: its own vote, and the votes that it collects as a candidate. This file does
- * no I/O. `campaign.ts` writes the ballot to disk before it sends a vote. See docs/architecture/logs.md, "Electing a
+ * no I/O. `campaign.ts` writes the ballot to disk before it sends a vote. See docs/internals/logs.md, "Electing a
  * leader".
  */
 import { isMajority } from './majority.ts'
@@ -63,7 +63,7 @@ export class Election {
   /**
    * Whether this replica may vote for the candidate. A replica votes for only one candidate per term, and never votes
    * in a term below its current term. It may repeat a vote that it has already given. See election rule 2 in
-   * docs/architecture/logs.md.
+   * docs/internals/logs.md.
    */
   mayVote(candidate: ReplicaId, term: number): boolean {
     return term > this.#ballot.term || (term === this.#ballot.term && candidate === this.#ballot.candidate)
@@ -76,7 +76,7 @@ export class Election {
 
   /**
    * Adopts `term` as the current term, and ends this replica's own candidacy. From then on, the replica acknowledges no
-   * batches of earlier terms. See election rules 3 and 5 in docs/architecture/logs.md.
+   * batches of earlier terms. See election rules 3 and 5 in docs/internals/logs.md.
    */
   follow(term: number, candidate?: ReplicaId): Ballot {
     if (term > this.#ballot.term) this.#ballot = { term, candidate }
@@ -105,7 +105,7 @@ export class Election {
     const counted = [...(this.#votes?.values() ?? [])].filter((vote) => !isLater(vote.held, held))
     const votes = new Map(counted.map((vote) => [vote.voter, vote]))
     // The candidate needs either a majority or a unanimous vote. A replica that may have lost data (`isUnsure`) counts
-    // only towards a unanimous vote. See election rule 10 in docs/architecture/logs.md.
+    // only towards a unanimous vote. See election rule 10 in docs/internals/logs.md.
     const has = (list: readonly ReplicaId[]) =>
       isMajority(list, (voter) => votes.get(voter)?.isUnsure === false) || list.every((voter) => votes.has(voter))
     if (!has(voters)) return undefined
@@ -113,7 +113,7 @@ export class Election {
     if (isOpeningCommitted) return { voters: desiredVoters ?? voters, before: voters, votes: signed }
     // We do not know whether the last change of voters is committed. The candidate therefore needs a majority of the
     // old voters as well, and lists both sets again in its own first batch. See election rule 9 in
-    // docs/architecture/logs.md.
+    // docs/internals/logs.md.
     return has(before) ? { voters, before, votes: signed } : undefined
   }
 }

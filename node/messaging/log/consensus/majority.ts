@@ -1,4 +1,4 @@
-/** Quorum arithmetic for the voters of a partition. See docs/architecture/logs.md, "Electing a leader". */
+/** Quorum arithmetic for the voters of a partition. See docs/internals/logs.md, "Electing a leader". */
 import type { ReplicaId } from './replica-id.ts'
 
 export function isMajority(voters: readonly ReplicaId[], has: (voter: ReplicaId) => boolean): boolean {

@@ -1,6 +1,6 @@
 /**
  * The opening is the first batch of a leader's feed. It states where the feed continues the log, which replicas vote,
- * and which voters elected the leader. See docs/architecture/logs.md, "The log".
+ * and which voters elected the leader. See docs/internals/logs.md, "The log".
  */
 import type { FeedId, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'

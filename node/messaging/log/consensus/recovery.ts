@@ -1,7 +1,7 @@
 /**
  * Implements forced recovery, which restarts a partition that has permanently lost a majority of its voters. One peer
  * handles all recovery requests for a given partition, so two concurrent commands cause only one recovery. See
- * docs/architecture/logs.md, "Recovery".
+ * docs/internals/logs.md, "Recovery".
  */
 import { z } from 'zod'
 import { within } from '../../../base/async.ts'

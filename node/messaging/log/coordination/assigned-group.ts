@@ -2,7 +2,7 @@
  * A group whose assignment the coordinator computes (Kafka's consumer protocol, KIP-848). Each member moves towards its
  * target with its own heartbeats, and gets a partition only after the previous owner has released it. Members of the
  * classic protocol take the same steps with their joins. This file does no IO.
- * See docs/architecture/coordinator.md, "Groups".
+ * See docs/internals/logs.md, "Kafka groups".
  */
 import { limits } from '../../../base/limits.ts'
 import { assignors } from './assignors.ts'

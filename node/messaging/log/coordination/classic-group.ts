@@ -1,7 +1,7 @@
 /**
  * A group whose members compute their own assignment (Kafka's classic protocol). A rebalance has two phases. First all
  * members join. Then one of them, the leader, sends the assignment, and the other members fetch their shares. Member
- * data is opaque base64 text. This file does no IO. See docs/architecture/coordinator.md, "Groups".
+ * data is opaque base64 text. This file does no IO. See docs/internals/logs.md, "Kafka groups".
  */
 import { limits } from '../../../base/limits.ts'
 import type { GroupParts, MemberInfo, MemberRef, PartitionKey } from './member.ts'

@@ -1,7 +1,7 @@
 /**
  * The coordinator keeps the state that spans partitions: the members and offsets of Kafka's groups, and transactions.
  * The state is stored in one internal log with one partition, and the leader of that partition is the coordinator. Any
- * peer calls it with `ask`. See docs/architecture/coordinator.md.
+ * peer calls it with `ask`. See docs/internals/logs.md.
  *
  * - `state.ts` has the operations, and `journal.ts` stores their changes.
  * - `classic-group.ts` and `assigned-group.ts` are the two kinds of group, and `offsets.ts` has their offsets.

@@ -1,7 +1,7 @@
 /**
  * Moves the state of superseded coordinators to the surviving one, after clusters have merged. The superseded journal
  * is sealed before it is read, and deleted after its state is committed here. Each step can be repeated after a crash.
- * See docs/architecture/coordinator.md, "When clusters merge".
+ * See docs/internals/logs.md, "When clusters merge".
  */
 import { limits } from '../../../base/limits.ts'
 import { coordinatorLog, logTopicOf } from '../../../base/wire/topic.ts'

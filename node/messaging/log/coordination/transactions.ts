@@ -1,7 +1,7 @@
 /**
  * Runs transactions across partitions with two-phase commit. The decision is committed to the journal first, together
  * with the transaction's offsets. Markers then go to the partitions, and the next coordinator repeats that step if this
- * peer fails. See docs/architecture/coordinator.md, "Transactions".
+ * peer fails. See docs/internals/logs.md, "Transactions".
  */
 
 import { waitAtMost } from '../../../base/async.ts'

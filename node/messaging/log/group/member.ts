@@ -3,7 +3,7 @@
  * partitions that the member list assigns to it. The code calls a heartbeat a report.
  *
  * The member stops delivering records if the coordinator has not responded for most of the lease duration. So a member
- * that is cut off by a network partition stops before another member takes over. See docs/architecture/log-groups.md.
+ * that is cut off by a network partition stops before another member takes over. See docs/internals/logs.md.
  */
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'

@@ -1,6 +1,6 @@
 /**
  * Stores where partitions should be, in the registry entry `log-placement/PARTITION`. A placement is only a wish: the
- * leader follows it while its peers are fit to vote. See docs/architecture/members.md, "Rebalancing".
+ * leader follows it while its peers are fit to vote. See docs/internals/claims.md, "Rebalancing".
  */
 import { z } from 'zod'
 import { GrapevineError } from '../../../base/errors.ts'

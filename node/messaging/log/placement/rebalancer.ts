@@ -1,6 +1,6 @@
 /**
  * Measures how partitions are spread over the members, and stores a more even placement. The leaders carry out the
- * moves, so this peer is not needed afterwards. See docs/architecture/members.md, "Rebalancing".
+ * moves, so this peer is not needed afterwards. See docs/internals/claims.md, "Rebalancing".
  */
 import { z } from 'zod'
 import { closedError } from '../../../base/errors.ts'

@@ -1,6 +1,6 @@
 /**
  * The log engine of queues. Such a queue is an ordered log with one partition, whose leader admits and lends every
- * message. See docs/architecture/log-queues.md.
+ * message. See docs/internals/queues.md.
  *
  * - On any peer, `client/` makes the calls that `calls.ts` lists. This file serves them on the leader.
  * - `leader/` runs one queue on its leader.

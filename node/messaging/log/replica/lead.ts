@@ -4,7 +4,7 @@
  *
  * To change the voters, a leader starts a new term. Records that are still queued are then written in the new term.
  *
- * "Rule N" in the comments refers to the numbered list in docs/architecture/logs.md, "Electing a leader".
+ * "Rule N" in the comments refers to the numbered list in docs/internals/logs.md, "Electing a leader".
  */
 
 import { limits } from '../../../base/limits.ts'
@@ -182,7 +182,7 @@ export class Lead {
 
   /**
    * Starts the feed for a new term. The feed continues the log after the last batch that this replica has, even if that
-   * batch is not committed (rule 4 in logs.md).
+   * batch is not committed (rule 4 in docs/internals/logs.md).
    */
   open(opening: Opening, writer: FeedWriter): void {
     this.#opening = opening
@@ -253,7 +253,7 @@ export class Lead {
         continue
       }
       // Skip records that the publisher has sent before, then check the `expect` conditions of the remaining records.
-      // Both checks also take uncommitted records into account (rule 8 in logs.md).
+      // Both checks also take uncommitted records into account (rule 8 in docs/internals/logs.md).
       let first = from
       while (first < to && this.#answerIfKnown(append, items[first] as Item, onOutcomes)) first++
       if (first < to && !this.#rejectIfConflict(items, first, to, onOutcomes)) this.#add(append, first, to, onOutcomes)
@@ -439,9 +439,9 @@ export class Lead {
     if (opening === undefined || this.#isOver) return
     const { voters, before, term } = opening
     const heldBy = (replica: ReplicaId) => this.heldBy(replica)
-    // As in Raft, a commit is based only on acknowledgements of batches from the current term (rule 6 in logs.md). A
-    // term's first batch can change the voters. So a majority of the previous voters (`before`) must acknowledge that
-    // batch too (rule 9).
+    // As in Raft, a commit is based only on acknowledgements of batches from the current term (rule 6 in
+    // docs/internals/logs.md). A term's first batch can change the voters. So a majority of the previous voters
+    // (`before`) must acknowledge that batch too (rule 9).
     if (this.#committed === 0 && reachedByMajority(before, heldBy) === 0) return
     const { stored } = this.#options
     // Followers can acknowledge a batch before the leader has written it. Commit a batch only if the leader has written
@@ -514,7 +514,7 @@ export class Lead {
 
   /**
    * Makes sure that the replicas soon learn the new commit position. Normally the next batch tells them. If no batch
-   * follows within `limits.logTellMs`, the leader sends an empty batch (rule 7 in logs.md).
+   * follows within `limits.logTellMs`, the leader sends an empty batch (rule 7 in docs/internals/logs.md).
    */
   #announceCommitSoon(): void {
     if (this.#announceTimer !== undefined) return

@@ -104,8 +104,8 @@ export class LeaderDuties {
 
   /**
    * Makes the leader run for election in the next term. There are two reasons to do so:
-   * - The leader wants to change the voters, which is possible only at the start of a term (docs/architecture/logs.md,
-   *   "Electing a leader", rule 9).
+   * - The leader wants to change the voters, which is possible only at the start of a term (docs/internals/logs.md,
+   * "Electing a leader", rule 9).
    * - A voter has moved on to a later term, and no longer acknowledges batches of the current term.
    */
   async #reelectSelf(lead: Lead, desired: readonly ReplicaId[] | undefined): Promise<void> {

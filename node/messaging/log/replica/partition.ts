@@ -1,7 +1,7 @@
 /**
  * One replica of one partition. The replica reads its log from disk, and acts as the leader if it wins an election.
  * Elections are in `campaign.ts`. All access to the disk, the network and the clock goes through `PartitionOptions`.
- * Rule numbers in this file refer to docs/architecture/logs.md, "Electing a leader".
+ * Rule numbers in this file refer to docs/internals/logs.md, "Electing a leader".
  */
 
 import { isError } from '../../../base/errors.ts'
@@ -156,7 +156,7 @@ export class Partition {
   /**
    * Blocks elections until this replica has fetched its missing batches from the other replicas. This matters if we are
    * the only voter and have lost data. We could otherwise elect ourselves, and overwrite records that another replica
-   * still has. See docs/architecture/logs.md, "Electing a leader", rule 10.
+   * still has. See docs/internals/logs.md, "Electing a leader", rule 10.
    */
   async #awaitCopies(): Promise<void> {
     this.#campaign.awaitsCopies = true
@@ -539,7 +539,7 @@ export class Partition {
     if (held.seq === 0 && !this.electors.includes(from)) lead.forget(from)
     lead.onHeld(from, held.seq)
     // An unsure replica may have lost data, so its vote is restricted. Once it has our whole log, we send `level` to
-    // lift the restriction. See docs/architecture/logs.md, "Electing a leader", rule 10.
+    // lift the restriction. See docs/internals/logs.md, "Electing a leader", rule 10.
     if (isUnsure && held.seq === lead.length) this.#options.send(from, { type: 'level', held })
   }
 

@@ -1,4 +1,4 @@
-/** Computes a leader's retention and compaction offsets. See docs/architecture/logs.md, "Removing records". */
+/** Computes a leader's retention and compaction offsets. See docs/internals/logs.md, "Removing records". */
 import { limits } from '../../../base/limits.ts'
 import type { CodecName } from '../../../base/types.ts'
 import { bisect } from '../../../base/wire/bisect.ts'

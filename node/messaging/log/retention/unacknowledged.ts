@@ -1,7 +1,7 @@
 /**
  * A partition's backlog is the records that some group has not acknowledged. The leader uses the backlog to decide
  * which records may be removed or have expired, and whether new records are admitted. This file writes nothing.
- * See docs/logs.md, "Acknowledged records and backlogs".
+ * See docs/concepts/logs.md, "Acknowledged records and backlogs".
  */
 
 import { getOrAdd } from '../../../base/wire/maps.ts'

@@ -1,4 +1,4 @@
-/** The calls from a consumer's peer to the leader that holds a shared group. See docs/architecture/log-sharing.md. */
+/** The calls from a consumer's peer to the leader that holds a shared group. See docs/internals/logs.md. */
 
 import { type Expected, settleErrors } from '../../../base/tasks.ts'
 import type { LogGroupMode, PeerId } from '../../../base/types.ts'

@@ -1,6 +1,6 @@
 /**
  * Holds one generation of a shared group on the leader of a partition, and lends its records to consumers on any peer.
- * Inputs only change the state, and `#lend` then decides. See docs/architecture/log-sharing.md.
+ * Inputs only change the state, and `#lend` then decides. See docs/internals/logs.md.
  */
 import { limits } from '../../../base/limits.ts'
 import { diskErrors } from '../../../base/tasks.ts'

@@ -1,6 +1,6 @@
 /**
  * Lets consumers on several peers share one partition. The partition's leader holds the group, and lends its records.
- * See docs/architecture/log-sharing.md.
+ * See docs/internals/logs.md.
  *
  * - On a consumer's peer, `borrower.ts` makes the calls that `calls.ts` lists, and this file serves them on the leader.
  * - `leadership.ts` creates, moves and deletes groups. `lender.ts` runs one group, and `ledger.ts` stores its state.

@@ -4,7 +4,7 @@
  * - It sends the snapshot to replicas that lag behind.
  * - It downloads a snapshot if this replica lags behind, like Raft's InstallSnapshot.
  *
- * See docs/architecture/logs.md, "Removing records".
+ * See docs/internals/logs.md, "Removing records".
  */
 import { limits } from '../../../base/limits.ts'
 import { diskErrors } from '../../../base/tasks.ts'

@@ -1,7 +1,7 @@
 /**
  * The base is a replica's snapshot. It holds the state of the log up to a committed batch, so that the batches up to
  * there can be deleted. All replicas compute the same snapshot for the same batch. A snapshot is stored and sent in
- * pieces. See docs/architecture/logs.md, "Removing records".
+ * pieces. See docs/internals/logs.md, "Removing records".
  */
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'

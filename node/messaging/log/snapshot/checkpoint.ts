@@ -1,7 +1,7 @@
 /**
  * A checkpoint holds the state that a replica has derived from its committed batches, so that a start need not read
  * those batches again. Unlike a base snapshot, a checkpoint is only a cache: it replaces no batch, and is never sent to
- * another replica. See docs/architecture/logs.md, "Checkpoints".
+ * another replica. See docs/internals/logs.md, "Checkpoints".
  */
 import { crc32 } from 'node:zlib'
 import { unlessMalformed } from '../../../base/wire/error.ts'

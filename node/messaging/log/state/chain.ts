@@ -1,7 +1,7 @@
 /**
  * Models a partition's log as a chain of feeds, one feed per term. The chain knows which batches belong to the log and
  * which batch contains each offset. It does no IO: `stored-chain.ts` reports to it which batches are on disk. See
- * docs/architecture/logs.md, "The log".
+ * docs/internals/logs.md, "The log".
  */
 
 import type { FeedId } from '../../../base/types.ts'

@@ -1,7 +1,7 @@
 /**
  * Tracks the idempotent and transactional producers of one partition. The leader uses this state to recognise a block
  * that a producer sends again, even through another peer. Readers use it to hide transactions that are open or were
- * aborted. This file does no IO. See docs/architecture/log-blocks.md, "Producers".
+ * aborted. This file does no IO. See docs/internals/logs.md, "Producers".
  */
 import { limits } from '../../../base/limits.ts'
 import { bisect } from '../../../base/wire/bisect.ts'

@@ -1,6 +1,6 @@
 /**
  * The steps of a transaction that need the cluster. The caller holds all of a producer's state, so each call can be
- * repeated, and can travel over the local API. See docs/architecture/coordinator.md, "The JavaScript API".
+ * repeated, and can travel over the local API. See docs/internals/logs.md, "Transactions".
  */
 
 import type { CodecName, LogSettings } from '../../../base/types.ts'

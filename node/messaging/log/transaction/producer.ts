@@ -1,6 +1,6 @@
 /**
  * Implements `peer.producer()` for both embedded peers and clients of the local API. It begins, commits and aborts
- * transactions, and `transaction.ts` sends their records. See docs/architecture/coordinator.md, "The JavaScript API".
+ * transactions, and `transaction.ts` sends their records. See docs/internals/logs.md, "Transactions".
  */
 import { z } from 'zod'
 import { GrapevineError, isError } from '../../../base/errors.ts'

@@ -1,6 +1,6 @@
 /**
  * Manages the temporary queues of this peer, and gives access to the temporary queues of other peers. See
- * docs/architecture/temporary-queues.md.
+ * docs/internals/queues.md.
  */
 import { GrapevineError, isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'

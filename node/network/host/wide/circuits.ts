@@ -1,6 +1,6 @@
 /**
  * Runs the relay server and the relay transport of @libp2p/circuit-relay-v2. Each is started on first use. See
- * docs/architecture/internet.md, "Relays".
+ * docs/internals/mesh.md, "Relays".
  *
  * The library would dial, redial and choose relays by itself. `node/network/friends` does that here, so the library
  * gets stand-ins for libp2p's connection manager and peer store.

@@ -1,6 +1,5 @@
 /**
- * The protocol with which a peer finds out whether a friend can dial it. See docs/architecture/internet.md, "Finding
- * out whether a peer is reachable".
+ * The protocol with which a peer finds out whether a friend can dial it. See docs/internals/mesh.md, "Relays".
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import { z } from 'zod'

@@ -1,6 +1,6 @@
 /**
  * Opens a direct TCP connection between two peers behind routers. The peers agree on ports over their relayed
- * connection, and then dial each other at the same moment. See docs/architecture/internet.md, "Hole punching".
+ * connection, and then dial each other at the same moment. See docs/internals/mesh.md, "Hole punching".
  */
 import type { Connection, MultiaddrConnection, Stream, Transport, Upgrader } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'

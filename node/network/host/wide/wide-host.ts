@@ -1,7 +1,7 @@
 /**
  * The part of the host that connects peers across the internet: `dial-back` finds out whether this peer is reachable,
  * `circuits` relays connections, `hole-punch` replaces them with direct connections, and `websocket` passes proxies.
- * `node/network/friends` decides when to use each of them. See docs/architecture/internet.md.
+ * `node/network/friends` decides when to use each of them. See docs/internals/mesh.md.
  */
 import type { Connection } from '@libp2p/interface'
 import { within } from '../../../base/async.ts'
