@@ -153,6 +153,7 @@ export class HeadGossip {
     this.#options.onAnnounced(topic, batch, source, settle)
   }
 
+  /** A gossipsub topic is named by a hash of the founding secret and the topic's name. */
   #nameOf(topic: TopicName): string {
     const known = this.#names.get(topic)
     if (known !== undefined) return known

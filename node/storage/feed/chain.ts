@@ -49,6 +49,7 @@ export function checkRange(tip: Tip | undefined, batches: readonly Batch[]): Ran
   }
   const last = batches.length - 1
   if (!headSigned((batches[last] as Batch).head)) return { ok: false, reason: 'signature', at: last }
+  // The bodies come last, because hashing them costs the most.
   const at = batches.findIndex((batch) => !bodyMatches(batch))
   return at < 0 ? { ok: true } : { ok: false, reason: 'body', at }
 }

@@ -36,6 +36,7 @@ export class QuickVoters {
 
   /** Returns the peers that receive this batch immediately, or undefined if all replicas do. */
   choose(seq: number, isUrgent: boolean, now: number): ReadonlySet<PeerId> | undefined {
+    // Once in each `pushGatherMs`, all replicas get a batch at once, which shows the fastest voters.
     const isClose = Math.abs(now - this.#sentAt) < limits.pushGatherMs
     if (isClose && !isUrgent && this.#quick.length >= this.#needed)
       return new Set(this.#quick.slice(0, this.#needed).map(peerOf))
