@@ -30,6 +30,7 @@ interface Round {
   endsAt: number
 }
 
+/** An answer's signature covers this prefix, the question's id and the answer. */
 const domain = new TextEncoder().encode('grapevine answer 1\n')
 
 export class Survey {

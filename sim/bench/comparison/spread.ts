@@ -34,6 +34,7 @@ export function spreadComparison({ records }: SpreadWorkload): Comparison {
     systems: ['grapevine'],
     isCold: true,
     aims: [
+      // The hops grow logarithmically if going from 32 to 316 peers adds as much time as going from 10 to 100.
       { of: 'grapevine', figure: growthOfMany, to: 'grapevine', toFigure: growthOfFew, ratio: 1.3 },
       // This target is stricter than the previous one, because in the smallest cluster all peers are one hop apart.
       {

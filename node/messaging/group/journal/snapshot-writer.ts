@@ -37,6 +37,7 @@ export class SnapshotWriter {
     const { me, clock, controlLog, state, roster } = this.#options
     const now = clock.now()
     const active = roster.active(now)
+    // A peer that is not a member, such as one that only acknowledges by receipt, ranks after all members.
     const rank = active.includes(me) ? active.indexOf(me) : active.length
     // Do not write a snapshot if our state is incomplete. For example, we may have missed a seek. Our snapshot would
     // then lack the acknowledgements that other members made after the seek.

@@ -584,6 +584,7 @@ export class Roster {
    */
   #rivals(now: number): PeerId[] {
     const onTimeMs = limits.groupSuspectBeats * this.#beatMs + this.#listening.tickDelayMs
+    // A holder need not wait for a listening member, whose later claims must wait for the holder's echo.
     const holdsNothing = this.#leases.state().held.length === 0
     return this.#liveness
       .active(now)
