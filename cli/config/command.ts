@@ -33,8 +33,9 @@ export class ConfigurableCommand extends Command {
     const sources = [new Environment(acting), ...(file === undefined ? [] : [new FileOptions(file, acting)])]
     const defaults: Record<string, unknown> = {}
     for (const source of sources) {
-      // `--data` on the command line overrides an API address from the environment or the file.
-      const found = own.filter((option) => !given.some((other) => excludes(other, option)) && source.has(option))
+      const found = own.filter(
+        (option) => !given.some((other) => excludes(other, option, acting)) && source.has(option),
+      )
       for (const option of found) defaults[option.attributeName()] = source.valueOf(option)
       given.push(...found)
     }
@@ -44,8 +45,9 @@ export class ConfigurableCommand extends Command {
 }
 
 /** Whether the option `given` overrides `option` from a source with lower precedence. */
-function excludes(given: Option, option: Option): boolean {
-  const isPlace = given.long === '--data' && option.long === '--api'
+function excludes(given: Option, option: Option, acting: Command): boolean {
+  // Both options select a command's peer. For `up`, `--api` is the address to listen on instead.
+  const isPlace = given.long === '--data' && option.long === '--api' && acting.name() !== 'up'
   return (
     isPlace || given.attributeName() === option.attributeName() || conflict(given, option) || conflict(option, given)
   )

@@ -60,6 +60,13 @@ test('the command line counts before the environment, and that before the file',
   assert.is((await optionsWith(file, 'up', '--ephemeral')).data, undefined)
 })
 
+test('a data directory does not cancel the address on which `up` serves its API', async (tools) => {
+  const file = fileIn(tools, 'up: { api: 127.0.0.1:1 }\n')
+  assert.is((await optionsWith(file, 'up', '--data', '/x')).api, '127.0.0.1:1')
+  environment(tools, { GRAPEVINE_UP_API: '127.0.0.1:2' })
+  assert.is((await optionsWith(file, 'up', '--data', '/x')).api, '127.0.0.1:2')
+})
+
 test('the section of a command counts before those around it, and lists are replaced', async (tools) => {
   const text = `
     data: ~/vine
