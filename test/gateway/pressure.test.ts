@@ -133,10 +133,15 @@ test('above the memory watermark, HTTP requests are refused and streams wait, wh
   await client.log('orders').create()
   const stream = () => [client.topic('news').publish(1), client.log('orders').append(1)]
   assert.equal(await statuses(), [200, 200])
+  await client.queue('jobs').send(1)
   machine.memoryBytes = 100 * MiB + 1
   await until(async () => (await peer.status()).troubles.length > 0)
   assert.equal(await statuses(), [503, 503])
   assert.equal(await codeOf(client.subjects().publish('home', 1)), 'StorageFull')
+  const job = { queue: 'jobs', value: 2 }
+  assert.equal(await codeOf(client.commit({ send: [job] })), 'StorageFull')
+  assert.equal(await codeOf(client.schedules.add(job, { delayMs: 1 })), 'StorageFull')
+  await client.commit({ ack: await client.queue('jobs').receive({ waitMs: 20_000 }) })
   await Promise.all(stream())
   const waiting = stream()
   assert.is(await Promise.race([...waiting, sleep(300, 'waits')]), 'waits')
@@ -147,7 +152,7 @@ test('above the memory watermark, HTTP requests are refused and streams wait, wh
   assert.equal(await statuses(), [200, 200])
 })
 
-test("RabbitMQ's management API reports both watermarks as alarms", async ({ use }) => {
+test("RabbitMQ's management API reports both watermarks as alarms, and refuses messages", async ({ use }) => {
   const { machine, peer, leave, open } = await machineOf(use, { maxMemoryBytes: 100 * MiB })
   const { address } = await open('rabbitmq-api')
   const get = (path) => fetch(`http://${address}/api/${path}`, { headers: { authorization: `Basic ${btoa('a:b')}` } })
@@ -168,6 +173,12 @@ test("RabbitMQ's management API reports both watermarks as alarms", async ({ use
   machine.memoryBytes = 100 * MiB + 1
   await until(async () => (await peer.status()).troubles.length > 0)
   await expect('memory')
+  const refused = await fetch(`http://${address}/api/exchanges/%2F/amq.direct/publish`, {
+    method: 'POST',
+    headers: { authorization: `Basic ${btoa('a:b')}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ properties: {}, routing_key: 'a', payload: '1', payload_encoding: 'string' }),
+  })
+  assert.match(await refused.text(), 'low on memory')
 })
 
 test('the memory watermark of a real process lifts after a purge, although the allocator keeps the memory', async ({

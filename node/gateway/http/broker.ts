@@ -193,6 +193,8 @@ export interface ApiBroker {
   readonly consumers: LocalBroker['connections']['consumers']
   /** Undefined unless publishers must wait for memory. */
   memoryLifted(): Promise<void> | undefined
+  /** Waits for memory, or rejects with `StorageFull`. For a route that only sometimes publishes. */
+  admitRequest(): Promise<void> | undefined
 }
 
 export function apiBrokerOf(peer: Peer): ApiBroker {
@@ -233,6 +235,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     serving: local.broker?.serving ?? new Set(),
     consumers: local.broker?.connections.consumers ?? new Set(),
     memoryLifted: () => local.broker?.pressure.memoryLifted,
+    admitRequest: () => local.broker?.pressure.admitRequest(),
     held: () => local.broker?.held() ?? new Map(),
   }
 }

@@ -60,10 +60,11 @@ function addExchanges(add: Add): void {
     const { vhost, name } = orNotFound(await find(asked))
     await deleteExchange(asked.objects.scope(vhost), name, queryParameters.read(asked.query, 'if-unused') === true)
   })
-  add(`POST ${path}/publish`, async ({ params: { vhost, name }, body, objects, caller }) => {
+  add(`POST ${path}/publish`, async ({ params: { vhost, name }, body, objects, caller, broker }) => {
     const message = publishBody.parse(body)
     if (!hasRole(caller, 'administrator') && (message.properties.user_id ?? caller.user.name) !== caller.user.name)
       throw badRequest('the property user_id must be the name of the authenticated user')
+    await broker.pressure.admitRequest()
     return { routed: await publish(objects.scope(vhost), exchangeNameOf(name), message) }
   })
 }

@@ -110,6 +110,8 @@ export const transactionApi = {
   'POST /v1/schedule/add': {
     summary: 'Stores a message that is sent later, once or repeatedly. The value is in base64.',
     needs: ({ message }, permit) => sendsMessage(fieldsOf(message), permit),
+    publishes: true,
+    isRoutine: false,
     body: z.strictObject({ message, schedule }),
     answers: answer<{ id: string }>('{ id }'),
   },

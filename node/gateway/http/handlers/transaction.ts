@@ -18,7 +18,10 @@ export function transactionHandlers(broker: ApiBroker): Handlers<typeof transact
     'POST /v1/producer/append': ({ body }) => broker.producerCalls().append({ ...body, block: blockOf(body) }),
     'POST /v1/producer/verify': ({ body }) => broker.producerCalls().verify(body),
     'POST /v1/producer/end': ({ body }) => broker.producerCalls().end(body),
-    'POST /v1/commit': ({ body }) => peer.commit({ send: body.send.map(messageOf), ack: body.ack }),
+    'POST /v1/commit': async ({ body }) => {
+      if (body.send.length > 0) await broker.admitRequest()
+      return peer.commit({ send: body.send.map(messageOf), ack: body.ack })
+    },
     'GET /v1/schedules': () => peer.schedules.list(),
     'POST /v1/schedule/add': async ({ body }) => ({
       id: await peer.schedules.add(messageOf(body.message), body.schedule),
