@@ -8,7 +8,10 @@ export interface ApplyOptions {
   definitions: unknown
   /** If true, only checks the definitions and reports the changes. */
   dryRun?: boolean | undefined
-  /** If true, an existing object that cannot be changed to match its definition is skipped instead of refused. */
+  /**
+   * If true, an existing object that cannot be changed to match its definition is skipped instead of refused, and a
+   * failed import of RabbitMQ's definitions is not rolled back.
+   */
   skipConflicts?: boolean | undefined
 }
 

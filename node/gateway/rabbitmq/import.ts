@@ -119,6 +119,8 @@ async function planAndImport({ peer, definitions, dryRun, skipConflicts }: Impor
     // Import users last, because creating the first user disables anonymous logins.
     await users.apply(undo)
   } catch (error) {
+    // Peers that start together import the same file, so a rollback would delete objects that the others serve.
+    if (skipConflicts) throw error
     throw failureOf(error, await undo.run())
   }
   return result()

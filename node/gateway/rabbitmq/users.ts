@@ -41,10 +41,7 @@ export async function planUsers(broker: Broker, definitions: Definitions): Promi
   return plan
 }
 
-interface Step {
-  apply(): Promise<void>
-  undo(): Promise<void>
-}
+type Step = (undo: Undo) => Promise<void>
 
 class Plan implements UsersPlan {
   readonly #users: MeshUsers
@@ -63,27 +60,34 @@ class Plan implements UsersPlan {
   }
 
   async addUser(user: DefinedUser): Promise<void> {
-    const { name, password, tags } = user
+    const { name, tags } = user
     if (this.#isImported.has(name)) throw invalid(`have the user ${JSON.stringify(name)} twice`)
     const account = this.#users.accounts.find(name)
     const reason = refusalOf(() => checkUserName(name)) ?? (await this.#problemOf(user, account))
     this.#isImported.set(name, reason === undefined)
     if (reason !== undefined) return void this.skipped.push({ what: 'user', name, reason })
     this.counts.users++
-    const administrator = tags.includes('administrator')
     if (tags.some((tag) => tag !== 'administrator')) this.#settings.add('user tags', 'userTags', [name], tags)
     for (const limit of userLimits) {
       const max = user.limits[limit]
       if (typeof max === 'number' && max >= 0) this.#settings.add('user limit', 'userLimit', [name, limit], max)
     }
-    if (account !== undefined) return
-    this.#userSteps.push({
-      apply: () =>
-        password === ''
-          ? this.#users.addHashed(name, administrator, hashOf(user))
-          : this.#users.add(name, { password, administrator }),
-      undo: () => this.#users.remove(name),
-    })
+    if (account === undefined) this.#userSteps.push((undo) => this.#create(user, undo))
+  }
+
+  async #create(user: DefinedUser, undo: Undo): Promise<void> {
+    const { name, password, tags } = user
+    const administrator = tags.includes('administrator')
+    try {
+      if (password === '') await this.#users.addHashed(name, administrator, hashOf(user))
+      else await this.#users.add(name, { password, administrator })
+      undo.add(() => this.#users.remove(name))
+    } catch (error) {
+      // Another peer may have imported the same user since the plan. Its password arrives after the user.
+      const account = this.#users.accounts.find(name)
+      if (!isError(error, 'InvalidOption') || account === undefined) throw error
+      if (account.password !== undefined && (await this.#problemOf(user, account)) !== undefined) throw error
+    }
   }
 
   addPermission(permission: DefinedPermission): void {
@@ -125,9 +129,9 @@ class Plan implements UsersPlan {
     if (refusal !== undefined) return refusal
     const known = account?.summary().rights.find(({ namespace }) => namespace === vhost)
     if (known === undefined)
-      this.#rightsSteps.push({
-        apply: () => this.#users.setRights(name, vhost, rights),
-        undo: () => this.#users.clearRights(name, vhost),
+      this.#rightsSteps.push(async (undo) => {
+        await this.#users.setRights(name, vhost, rights)
+        undo.add(() => this.#users.clearRights(name, vhost))
       })
     else if (known.configure !== rights.configure || known.write !== rights.write || known.read !== rights.read)
       return 'the user already has different permissions in this vhost, which are kept'
@@ -151,7 +155,7 @@ class Plan implements UsersPlan {
 
 async function run(steps: Step[], undo: Undo): Promise<void> {
   while (steps.length > 0) {
-    const begun = steps.splice(0, limits.importedAtOnce).map((step) => step.apply().then(() => undo.add(step.undo)))
+    const begun = steps.splice(0, limits.importedAtOnce).map((step) => step(undo))
     await Promise.allSettled(begun)
     await Promise.all(begun)
   }
