@@ -50,6 +50,7 @@ export interface AccessOptions {
   anonymous?: boolean | undefined
   /** If true, the listener needs no certificate beyond loopback. */
   plain?: boolean | undefined
+  /** Further users: an object that maps names to passwords, or the path of a file with `NAME:PASSWORD` lines. */
   users?: Users | undefined
   tls?: TlsFiles | undefined
   /**

@@ -84,7 +84,9 @@ const sizes = { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, B: 1 }
 
 export function quantityOf(name: string, value: unknown): string {
   if (typeof value !== 'number') return `\`${JSON.stringify(value)}\``
-  const units = Object.entries(/Ms(Max|Min)?$/.test(name) ? durations : /[Bb]ytes/.test(name) ? sizes : { '': 1 })
+  const units = Object.entries(
+    /(?<!Per)Ms(Max|Min)?$/.test(name) ? durations : /[Bb]ytes/.test(name) ? sizes : { '': 1 },
+  )
   const [unit, size] = units.find(([, size]) => value >= size && value % size === 0) ?? units.at(-1)
   return `${(value / size).toLocaleString('en', { maximumFractionDigits: 6 })} ${unit}`.trim()
 }

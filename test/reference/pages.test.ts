@@ -67,7 +67,7 @@ test('each limit is listed, in the largest unit that divides it', () => {
     Object.keys(limits).filter((name) => !textOf('docs/reference/limits.md').includes(`\`${name}\`: `)),
     [],
   )
-  const shown = Object.entries({ waitMs: 90_000, lingerMsMax: 0.5, fileBytesMax: 2 ** 26, idsMax: 60_000 })
+  const shown = Object.entries({ waitMs: 90_000, lingerMsMax: 0.5, fileBytesMax: 2 ** 26, idsPerMs: 60_000 })
   assert.equal(
     shown.map((each) => quantityOf(...each)),
     ['90 s', '0.5 ms', '64 MiB', '60,000'],

@@ -30,6 +30,7 @@ export const commitLimits = {
   scheduleCronCharsMax: 1_000,
   /** The most repetitions without a period between them. More fails with `InvalidOption`. */
   scheduleBurstMax: 100_000,
+  /** The schedules that one listing returns. */
   schedulesListedMax: 10_000,
   /** The due messages that one peer sends at the same time. */
   scheduleConcurrency: 30,

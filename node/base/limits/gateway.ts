@@ -152,6 +152,7 @@ export const gatewayLimits = {
   /** Other lists travel in pages of half a frame, and end after this many rows from one peer. */
   inventoryPageBytes: 128 * KiB,
   inventoryRowsMax: 500_000,
+  /** The sessions that a peer lists in the inventory, with the largest backlogs first. */
   inventorySessionsMax: 10_000,
   /** A peer answers with the backlogs that it has counted within the first time. The reader waits for the second. */
   inventoryCountMs: 2 * second,
@@ -238,6 +239,7 @@ export const gatewayLimits = {
   amqpRenewMs: client.renewMs,
   /** Longer arguments of an exchange or a binding have their effect, but the management API does not show them. */
   amqpArgumentsBytesMax: 1 * KiB,
+  /** Aliases for the limits of all clients. Earlier releases exported these names. */
   amqpUnsentBytesMax: client.unsentBytesMax,
   amqpPublishingBytesMax: client.publishingBytesMax,
   amqpAllPublishingBytesMax: client.allPublishingBytesMax,

@@ -194,6 +194,7 @@ export const groupLimits = {
   groupRestlessMs: 10 * second,
   /** How long a member keeps its slots between the short-lived consumers of a client. */
   groupLingerMs: 1 * second,
+  /** How often a peer does the housekeeping of its groups and queues. */
   groupSweepMs: 2 * second,
   /**
    * The hard limit on a control log that no snapshot has shortened. Above the limit, the oldest segments are removed,
@@ -216,6 +217,7 @@ export const groupLimits = {
   passingBytesMax: 64 * MiB,
   /** A peer with little storage, such as an in-memory peer, lowers `passingBytesMax`, but never below this value. */
   passingBytesMin: 16 * MiB,
+  /** The segment size of the topics that `passingBytesMax` limits. */
   passingSegmentBytes: 2 * MiB,
   /**
    * The maximum number of groups in one listing, which reads each group's control topic. If there are more groups, list

@@ -11,6 +11,7 @@ export const kafkaLimits = {
   kafkaNameCharsMax: 1_000,
   /** The ACLs of the cluster. Each is a registry entry. */
   kafkaAclsMax: 20_000,
+  /** The characters of a committed offset's metadata. More is refused. */
   kafkaOffsetMetadataMax: 4_096,
   /** Kafka's defaults for the range of session timeouts and the longest transaction timeout. Configs change them. */
   kafkaSessionMsMin: 6 * second,

@@ -20,8 +20,10 @@ export const membersLimits = {
    * Released names that the council remembers. Above the limit, a new council is elected, which starts without them.
    */
   claimsReleasedMax: 2_000,
+  /** The sizes of a claim's name and value. */
   claimNameBytesMax: 512,
   claimValueBytesMax: 4 * KiB,
+  /** The range of a claim's lease. */
   claimLeaseMsMin: 1 * second,
   claimLeaseMsMax: 300 * second,
   /** How often arbiters advance the lease timers and check whether the council's membership should change. */

@@ -32,6 +32,7 @@ export const presenceLimits = {
   cardsMax: 10_000,
   /** The total number of topics on all stored cards, at 250 B each. Further topics are left out. */
   cardTopicsMax: 1_000_000,
+  /** The addresses on one card, and the size of a peer's name or zone. */
   addressesPerCardMax: 16,
   peerNameBytesMax: 64,
   /**

@@ -28,6 +28,7 @@ export const pulsarLimits = {
   pulsarCompactedKeysMax: 2_000_000,
   /** The open transactions of one peer's clients, and the ended transactions whose outcome that peer remembers. */
   pulsarTransactionsMax: 10_000,
+  /** The longest timeout of a transaction. A longer timeout is refused. */
   pulsarTransactionMsMax: 86_400 * second,
   /** A connection ends after twice this time without any frame from the client, as with Pulsar. */
   pulsarKeepAliveMs: 30 * second,

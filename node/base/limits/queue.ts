@@ -86,6 +86,7 @@ export const queueLimits = {
   queueTakeMs: 3 * second,
   /** How long a purge waits for the next of the messages that are on their way back from a consumer on a busy peer. */
   queuePurgeMs: 15 * second,
+  /** How soon a peer tries again when it lacks the answers to apply a queue's rule. */
   queueRecheckMs: 5 * second,
   /** How many members are asked whether a queue is in use, in addition to the peers that have the queue open. */
   queueSurveyedMax: 16,
@@ -102,11 +103,11 @@ export const queueLimits = {
    * To prevent starvation, one in this many deliveries is the longest-waiting message, whatever its priority (guess).
    */
   queueFairEvery: 10,
-  /** The limits of a queue on a log. At the first three, sends fail with `QueueTooLong`. A message takes 15 to 30 B. */
+  /** The messages of a queue on a log, at 15 to 30 B each. Further sends fail with `QueueTooLong`. */
   queueIndexedMax: 50_000_000,
-  /** The deduplication ids of five minutes, at 130 B each. This allows 10,000 sends a second. */
+  /** Like `queueIndexedMax`, for the deduplication ids of five minutes (10,000 sends a second), at 130 B each. */
   queueRecentIdsMax: 3_000_000,
-  /** The FIFO groups or sticky groups that have messages, at 200 B each. */
+  /** Like `queueIndexedMax`, for the FIFO groups or sticky groups that have messages, at 200 B each. */
   queueLanesMax: 3_000_000,
   /** The messages that a consumer with unlimited concurrency holds. */
   queueConsumerHeldMax: 130_000,

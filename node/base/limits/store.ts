@@ -16,6 +16,7 @@ export const storeLimits = {
    */
   diskFreeBytesMin: 256 * MiB,
   diskFreeShareMin: 0.1,
+  /** How often a peer measures its free space. */
   diskMeasureMs: 1 * second,
   /**
    * The space that a peer reserves for a full disk, as a share of its stored bytes (guess). The minimum covers the
@@ -32,6 +33,7 @@ export const storeLimits = {
    */
   memoryWatermarkShare: 0.8,
   memoryLiftShare: 0.95,
+  /** How often a peer measures its memory. */
   memoryMeasureMs: 500,
   /** How often a peer that is above its memory watermark collects garbage. */
   memoryCollectMs: 3 * second,

@@ -13,9 +13,7 @@ export const tenantLimits = {
   quotaStepBytes: 1 * KiB,
   /**
    * A peer slows its heaviest publishers if a step of `fairStepMs` is late by `fairLateMs`, or if several namespaces
-   * publish and its event loop is busy for more than `fairLoadMax` of the time. A namespace keeps at least
-   * `fairBytesPerSecondMin`, and a connection pauses for at most `fairWaitMsMax` at a time. An SQS request may wait
-   * longer, because no heartbeats or acknowledgements are behind it.
+   * publish and its event loop is busy for more than `fairLoadMax` of the time.
    */
   fairStepMs: 100,
   fairLateMs: 200,
@@ -25,9 +23,14 @@ export const tenantLimits = {
    */
   fairDeliveryLateMs: 40,
   fairDeliveringMs: 60 * second,
+  /** The share of busy time above which a flood yields to other namespaces. */
   fairLoadMax: 0.75,
   /** Only lasting lateness slows a namespace below this rate. */
   fairBytesPerSecondLow: 2_000 * KiB,
+  /**
+   * The rate that a slowed namespace keeps, and the longest pause of a connection and of an SQS request. A request may
+   * wait longer, because no heartbeats or acknowledgements are behind it.
+   */
   fairBytesPerSecondMin: 64 * KiB,
   fairWaitMsMax: 3 * second,
   fairRequestWaitMsMax: 15 * second,
