@@ -111,6 +111,7 @@ public class Rolling {
       public void onPartitionsLost(Collection<TopicPartition> partitions) {
         // The client also calls this if it closes during a rebalance, as the last members do.
         if (!isOver) fail("a member was fenced, and lost " + partitions);
+        onPartitionsRevoked(partitions);
       }
 
       void close() throws InterruptedException {
