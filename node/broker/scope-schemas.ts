@@ -166,10 +166,6 @@ export class ScopeSchemas {
     await this.#schemas.configure(subject ?? '', change)
   }
 
-  isRequired(name: string): boolean {
-    return this.#mesh.gate.required.has(storedNameOf(this.#guard.namespace, name) ?? '')
-  }
-
   async setRequired(name: string, isRequired: boolean, options: RequireOptions = {}): Promise<void> {
     const stored = typeof name === 'string' ? storedNameOf(this.#guard.namespace, name) : undefined
     if (stored === undefined) throw invalidArgument('name', name, 'a text of 1 to 255 bytes')

@@ -78,10 +78,6 @@ export class ScopeSubjects {
     this.#guard.require('read', 'subject', filter)
   }
 
-  requirePublishable(address: SubjectAddress): void {
-    requirePublishable(this.#guard, address)
-  }
-
   /**
    * Starts a subscription that ends with the scope. It receives each matching message that is published after the call
    * has resolved, and no message that was confirmed before the call. `sink` can be called before the call resolves.

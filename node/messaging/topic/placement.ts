@@ -313,10 +313,6 @@ export class ReplicaPlacement {
     return known
   }
 
-  readers(topic: TopicName): number {
-    return this.#held.get(topic)?.because.filter((reason) => reason === 'subscribed').length ?? 0
-  }
-
   async close(): Promise<void> {
     this.#closed = true
     for (const timer of this.#timers) timer.cancel()

@@ -127,10 +127,6 @@ export class Duplicates {
     return one.lane
   }
 
-  get isEmpty(): boolean {
-    return this.#young.size + this.#old.size === 0
-  }
-
   /**
    * Returns the first record of the deduplication window that contains `time`. Returns undefined if a record sent at
    * `time` would start a new window.
