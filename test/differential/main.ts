@@ -2,14 +2,13 @@
  * The differential test: plays scenarios on a RabbitMQ cluster of three nodes and on three peers, and compares them.
  * See docs/internals/contributing.md, "Comparing with real brokers".
  */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { isDeepStrictEqual, parseArgs } from 'node:util'
 import { rabbitMqCluster } from '../../sim/bench/systems/rabbitmq.ts'
 import { startMesh } from './mesh.ts'
 import { differenceFrom, record } from './play.ts'
 import { drawScenario } from './scenario.ts'
+import { eachSeed, scriptTools, seedsOf } from './script.ts'
 
 const { values } = parseArgs({
   options: {
@@ -20,23 +19,10 @@ const { values } = parseArgs({
     'only-record': { type: 'boolean', default: false },
   },
 })
-const seeds = values.seeds.split(',').flatMap((range) => {
-  const [first, last = first] = range.split('-').map(Number)
-  return Array.from({ length: last - first + 1 }, (_, i) => first + i)
-})
+const seeds = seedsOf(values.seeds)
+const jobs = Number(values.jobs)
 const traces = values.traces && existsSync(values.traces) ? JSON.parse(readFileSync(values.traces, 'utf8')) : {}
-const root = mkdtempSync(join(tmpdir(), 'grapevine-differential-'))
-process.on('exit', () => rmSync(root, { recursive: true, force: true }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-const dir = () => mkdtempSync(join(root, 'run-'))
-
-async function inParallel(items: readonly number[], act: (seed: number) => Promise<void>): Promise<void> {
-  const left = [...items]
-  const work = async () => {
-    while (left.length > 0) await act(left.shift())
-  }
-  await Promise.all(Array.from({ length: Number(values.jobs) }, work))
-}
+const { dir } = scriptTools()
 
 /** A trace counts when two runs in a row agree. Each run waits longer for RabbitMQ to finish its work. */
 async function recordTwice(seed: number, urls: readonly string[]): Promise<void> {
@@ -60,14 +46,15 @@ if (missing.length > 0) {
   if (version === undefined) throw new Error('rabbitmq-server, erl and epmd have to be on the PATH')
   const cluster = await rabbitMqCluster.start(dir())
   console.log(`Playing ${missing.length} scenarios on RabbitMQ ${version}`)
-  await inParallel(missing, (seed) => recordTwice(seed, cluster.place.split(' '))).finally(() => cluster.stop())
+  await eachSeed(missing, jobs, (seed) => recordTwice(seed, cluster.place.split(' '))).finally(() => cluster.stop())
 }
 if (values['only-record']) process.exit()
 
 const urls = await startMesh({ dir, use: () => undefined })
 let agreed = 0
-await inParallel(
+await eachSeed(
   seeds.filter((seed) => traces[seed] !== undefined),
+  jobs,
   async (seed) => {
     const scenario = drawScenario(seed)
     const difference = await differenceFrom(traces[seed], scenario, urls).catch((error) => ({ error: error.stack }))

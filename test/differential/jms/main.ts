@@ -4,13 +4,10 @@
  *
  *   node test/differential/jms/main.ts --seeds 1-24 --traces test/differential/jms/recorded.tsv
  */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { clusterOf } from '../../client/jms/cluster.ts'
 import { start } from '../../client/kafka/program.ts'
-import type { TestTools } from '../../helper/suite.ts'
+import { scriptTools, seedsOf } from '../script.ts'
 import { compileScenarios, type Difference, differencesOf, play, readTraces, writeTraces } from './traces.ts'
 
 const { values } = parseArgs({
@@ -26,16 +23,9 @@ const { values } = parseArgs({
     history: { type: 'boolean', default: false },
   },
 })
-const seeds = values.seeds.split(',').flatMap((range) => {
-  const [first = 1, last = first] = range.split('-').map(Number)
-  return Array.from({ length: last - first + 1 }, (_, i) => first + i)
-})
+const seeds = seedsOf(values.seeds)
 const jobs = Number(values.jobs)
-const root = mkdtempSync(join(tmpdir(), 'grapevine-differential-'))
-process.on('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 5 }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-const use = (stop: () => unknown) => process.prependListener('exit', stop) && stop
-const tools = { dir: () => mkdtempSync(join(root, 'run-')), use } as Pick<TestTools, 'use' | 'dir'>
+const tools = scriptTools()
 const java = await compileScenarios(tools)
 const traces = readTraces(values.traces)
 

@@ -4,13 +4,11 @@
  *
  *   node test/differential/kafka/main.ts --seeds 1-15 --traces test/differential/kafka/recorded.jsonl
  */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { eachSeed, scriptTools, seedsOf } from '../script.ts'
 import { startKafka, startPeers } from './brokers.ts'
 import { differenceFrom, kindOf, play } from './scenario.ts'
-import { eachSeed, readTraces, writeTraces } from './traces.ts'
+import { readTraces, writeTraces } from './traces.ts'
 
 const { values } = parseArgs({
   options: {
@@ -25,16 +23,10 @@ const { values } = parseArgs({
     history: { type: 'boolean', default: false },
   },
 })
-const seeds = values.seeds.split(',').flatMap((range) => {
-  const [first, last = first] = range.split('-').map(Number)
-  return Array.from({ length: last - first + 1 }, (_, i) => first + i)
-})
+const seeds = seedsOf(values.seeds)
 const jobs = Number(values.jobs)
 const traces = readTraces(values.traces)
-const root = mkdtempSync(join(tmpdir(), 'grapevine-differential-'))
-process.on('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 5 }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-const dir = () => mkdtempSync(join(root, 'run-'))
+const { dir, use } = scriptTools()
 
 function report(what: string, { history, ...difference }): void {
   if (values.history) for (const entry of history) console.log(`  ${difference.seed} ${JSON.stringify(entry)}`)
@@ -60,7 +52,7 @@ if (missing.length > 0) {
 }
 if (values['only-record']) process.exit()
 
-const addresses = await startPeers({ dir, use: (stop) => process.prependListener('exit', stop) })
+const addresses = await startPeers({ dir, use })
 let [agreed, responses] = [0, 0]
 const recorded = seeds.filter((seed) => traces.has(seed))
 await eachSeed(recorded, jobs, async (seed) => {

@@ -2,9 +2,10 @@
 import * as assert from 'uvu/assert'
 import { main } from '../../helper/process.ts'
 import { suite } from '../../helper/suite.ts'
+import { eachSeed } from '../script.ts'
 import { startPeers } from './brokers.ts'
 import { differenceFrom } from './scenario.ts'
-import { eachSeed, readTraces } from './traces.ts'
+import { readTraces } from './traces.ts'
 
 const test = suite('differential')
 const traces = readTraces(new URL('recorded.jsonl', import.meta.url))

@@ -11,16 +11,3 @@ export function writeTraces(path: string, traces: ReadonlyMap<number, Trace>): v
   const sorted = [...traces].sort(([a], [b]) => a - b)
   writeFileSync(path, sorted.map((entry) => `${JSON.stringify(entry)}\n`).join(''))
 }
-
-/** Calls `act` for each seed, with up to `jobs` calls at a time. */
-export async function eachSeed(
-  seeds: readonly number[],
-  jobs: number,
-  act: (seed: number) => Promise<void>,
-): Promise<void> {
-  const left = [...seeds]
-  const work = async () => {
-    while (left.length > 0) await act(left.shift())
-  }
-  await Promise.all(Array.from({ length: jobs }, work))
-}

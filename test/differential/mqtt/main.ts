@@ -4,14 +4,14 @@
  *
  *   node test/differential/mqtt/main.ts --seeds 1-12 --traces test/differential/mqtt/recorded.jsonl
  */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { Daemon, freePort, programOf } from '../../../sim/bench/systems/daemon.ts'
 import { Neighbourhood } from '../../../sim/real/chaos/neighbourhood.ts'
 import { addressOf, processesOf, TestClient } from '../../gateway/mqtt/client.ts'
-import { eachSeed, readTraces, writeTraces } from '../kafka/traces.ts'
+import { readTraces, writeTraces } from '../kafka/traces.ts'
+import { eachSeed, scriptTools, seedsOf } from '../script.ts'
 import { differenceFrom, play } from './scenario.ts'
 
 const { values } = parseArgs({
@@ -24,16 +24,10 @@ const { values } = parseArgs({
     history: { type: 'boolean', default: false },
   },
 })
-const seeds = values.seeds.split(',').flatMap((range) => {
-  const [first, last = first] = range.split('-').map(Number)
-  return Array.from({ length: last - first + 1 }, (_, i) => first + i)
-})
+const seeds = seedsOf(values.seeds)
 const jobs = Number(values.jobs)
 const traces = readTraces(values.traces)
-const root = mkdtempSync(join(tmpdir(), 'grapevine-differential-'))
-process.on('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 5 }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-const dir = () => mkdtempSync(join(root, 'run-'))
+const { dir, use } = scriptTools()
 
 async function record(missing: number[]): Promise<void> {
   const program = programOf('mosquitto')
@@ -55,7 +49,7 @@ async function record(missing: number[]): Promise<void> {
 const missing = seeds.filter((seed) => !traces.has(seed))
 if (missing.length > 0) await record(missing)
 
-const { peers } = await processesOf(new Neighbourhood({ dir, use: (stop) => process.prependListener('exit', stop) }))
+const { peers } = await processesOf(new Neighbourhood({ dir, use }))
 const recorded = seeds.filter((seed) => traces.has(seed))
 let [agreed, entries] = [0, 0]
 await eachSeed(recorded, jobs, async (seed) => {

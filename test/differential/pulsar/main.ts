@@ -5,12 +5,10 @@
  *
  *   node test/differential/pulsar/main.ts --pulsar URL --seeds 1-40 --traces test/differential/pulsar/recorded.tsv
  */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { javaOf } from '../../client/kafka/java.ts'
 import { clusterOf } from '../../client/pulsar/cluster.ts'
+import { scriptTools, seedsOf } from '../script.ts'
 import { differenceOf, play, pom, readTraces, writeTraces } from './traces.ts'
 
 const { values } = parseArgs({
@@ -23,20 +21,8 @@ const { values } = parseArgs({
     pulsar: { type: 'string', default: 'pulsar://127.0.0.1:6650' },
   },
 })
-const seeds = values.seeds.split(',').flatMap((range) => {
-  const [first, last = first] = range.split('-').map(Number)
-  return Array.from({ length: last - first + 1 }, (_, i) => first + i)
-})
-const root = mkdtempSync(join(tmpdir(), 'grapevine-differential-'))
-process.on('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 5 }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-const tools = {
-  dir: () => mkdtempSync(join(root, 'run-')),
-  use: (stop) => {
-    process.prependListener('exit', stop)
-    return stop
-  },
-}
+const seeds = seedsOf(values.seeds)
+const tools = scriptTools()
 const player = { tools, java: await javaOf(tools, pom), jobs: Number(values.jobs) }
 const traces = readTraces(values.traces)
 
