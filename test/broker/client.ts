@@ -94,3 +94,5 @@ export const refusalOf = (call) =>
     () => 'accepted',
     (error) => error.refusal ?? error.message,
   )
+
+export const numbers = (count) => Array.from({ length: count }, (_, n) => String(n))

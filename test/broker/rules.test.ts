@@ -2,10 +2,9 @@
 import * as assert from 'uvu/assert'
 import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
-import { clientOf, historyOf, refusalOf, textOf } from './client.ts'
+import { clientOf, historyOf, numbers, refusalOf, textOf } from './client.ts'
 
 const test = suite('rules')
-const numbers = (count) => Array.from({ length: count }, (_, n) => String(n))
 const toDead = { deadLetter: { route: 'dead' } }
 
 function forAllKinds(name, story) {

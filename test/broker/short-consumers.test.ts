@@ -2,10 +2,9 @@
 import * as assert from 'uvu/assert'
 import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
-import { clientOf, textOf } from './client.ts'
+import { clientOf, numbers, textOf } from './client.ts'
 
 const test = suite('broker')
-const numbers = (count) => Array.from({ length: count }, (_, n) => String(n))
 
 function receiveOne(client) {
   return client.withQueue('jobs', async (queue) => {

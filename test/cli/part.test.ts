@@ -28,16 +28,13 @@ import {
   type TopicName,
   version,
 } from '../../node/index.ts'
+import { chunksOf } from '../helper/bytes.ts'
 import { refusal } from '../helper/refusal.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 
 const test = suite('cli parts')
 const never = new AbortController().signal
-
-async function* chunksOf(bytes: Uint8Array, size: number) {
-  for (let at = 0; at < bytes.length; at += size) yield Buffer.from(bytes.subarray(at, at + size))
-}
 
 async function gather(lines: AsyncIterable<Uint8Array>): Promise<string[]> {
   const found: string[] = []

@@ -6,15 +6,12 @@ import * as assert from 'uvu/assert'
 import { recordsOf } from '../../cli/record.ts'
 import { codecOf } from '../../cli/source.ts'
 import { type ValuesRule, valuesIn } from '../../cli/values.ts'
+import { chunksOf } from '../helper/bytes.ts'
 import { linesOf, Neighbourhood, ok } from '../helper/process.ts'
 import { refusal } from '../helper/refusal.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('cli')
-
-async function* chunksOf(bytes: Uint8Array, size: number) {
-  for (let at = 0; at < bytes.length; at += size) yield Buffer.from(bytes.subarray(at, at + size))
-}
 
 async function* recordsIn(chunks: AsyncIterable<Buffer>, rule: Partial<ValuesRule> = {}): AsyncGenerator<string> {
   const read = () => valuesIn(chunks, { codec: undefined, bytesMax: 1_000, ...rule })

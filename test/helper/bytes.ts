@@ -30,3 +30,7 @@ export function onlyWireError<T>(act: () => T): T | undefined {
     throw error
   }
 }
+
+export async function* chunksOf(bytes: Uint8Array, size: number) {
+  for (let at = 0; at < bytes.length; at += size) yield Buffer.from(bytes.subarray(at, at + size))
+}

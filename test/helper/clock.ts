@@ -62,3 +62,7 @@ export function movableClock(): Clock & { pass(ms: number): void } {
     },
   }
 }
+
+export const turns = async () => {
+  for (let i = 0; i < 5; i++) await new Promise<void>((resolve) => setImmediate(resolve))
+}

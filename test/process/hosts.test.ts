@@ -1,5 +1,4 @@
 /** Peers on machines of their own, which know nothing of each other but the secret of their mesh. */
-import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
@@ -7,7 +6,7 @@ import type { FriendStatus } from '../../node/base/types.ts'
 import { linesOf, main } from '../helper/process.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { type NetworkHost, Networks, whyNoNetworks } from './network.ts'
+import { type NetworkHost, Networks, watch, whyNoNetworks } from './network.ts'
 
 const test = suite('process')
 /** All of it takes half a minute; a machine that is busy with other things needs longer. */
@@ -23,19 +22,7 @@ async function peerOn(host: NetworkHost, { use, dir }: TestTools, listen = '/ip4
   const start = (args: string[]) => {
     const command = [process.execPath, main, ...args, '--data', join(root, 'data')]
     const child = host.spawn(command, { env, stdio: ['pipe', 'pipe', 'pipe'] })
-    const ended = once(child, 'close')
-    use(async () => {
-      child.kill('SIGKILL')
-      await ended
-    })
-    const said = { output: '', errors: '' }
-    child.stdout?.on('data', (piece) => {
-      said.output += piece
-    })
-    child.stderr?.on('data', (piece) => {
-      said.errors += piece
-    })
-    return { child, ended, said }
+    return watch(use, child)
   }
   const run = async (args: string[], stdin = '') => {
     const { child, ended, said } = start(args)

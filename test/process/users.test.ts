@@ -1,5 +1,4 @@
 /** Programs on another host use what a peer serves, with a user and a certificate. */
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
@@ -7,7 +6,7 @@ import { certificates } from '../gateway/certificates.ts'
 import { main } from '../helper/process.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { type NetworkHost, Networks, whyNoNetworks } from './network.ts'
+import { type NetworkHost, Networks, watch, whyNoNetworks } from './network.ts'
 
 const test = suite('process')
 const root = join(import.meta.dirname, '../..')
@@ -15,19 +14,7 @@ const { old: tls } = certificates
 
 function start({ use }: TestTools, host: NetworkHost, args: string[], env: NodeJS.ProcessEnv = {}) {
   const child = host.spawn([process.execPath, ...args], { env: { ...process.env, ...env }, stdio: 'pipe' })
-  const ended = once(child, 'close')
-  use(async () => {
-    child.kill('SIGKILL')
-    await ended
-  })
-  const said = { output: '', errors: '' }
-  child.stdout?.on('data', (piece) => {
-    said.output += piece
-  })
-  child.stderr?.on('data', (piece) => {
-    said.errors += piece
-  })
-  return { ended, said }
+  return watch(use, child)
 }
 
 const story = 'a program on another host handles messages with the key of a user, and none with another key'

@@ -4,10 +4,9 @@ import { policies, queryParameters } from '../../../node/gateway/pulsar-admin/op
 import { testEffects } from '../../helper/effects.ts'
 import { codeOf, eventsOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
-import { benchOf, eventually, fill, pathOf, servedOn } from './bench.ts'
+import { benchOf, eventually, fill, pathOf, servedOn, upTo } from './bench.ts'
 
 const test = suite('pulsar admin options')
-const upTo = (count) => Array.from({ length: count }, (_, at) => String(at))
 const schemaOf = (...names) => {
   const fields = names.map((name) => ({ name, type: 'int' }))
   return { name: 's', type: 4, data: Buffer.from(JSON.stringify({ type: 'record', name: 'R', fields })) }

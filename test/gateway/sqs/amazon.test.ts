@@ -2,11 +2,10 @@
 import * as sqs from '@aws-sdk/client-sqs'
 import * as assert from 'uvu/assert'
 import { suite } from '../../helper/suite.ts'
-import { endpointOf, queueIn, receiveFrom, refusalOf } from './endpoint.ts'
+import { arnOf, endpointOf, queueIn, receiveFrom, refusalOf } from './endpoint.ts'
 
 const test = suite('sqs')
 const text = (StringValue: string) => ({ DataType: 'String', StringValue })
-const arnOf = (queue: string) => `arn:aws:sqs:eu-west-1:000000000000:${queue}`
 
 test('an asterisk asks for all attributes, and the trace header of a request is kept', async ({ use }) => {
   const endpoint = await endpointOf(use)

@@ -58,3 +58,5 @@ export async function refusalOf(request: Promise<unknown>): Promise<string> {
   assert.is.not(outcome, 'accepted')
   return outcome
 }
+
+export const arnOf = (queue: string) => `arn:aws:sqs:eu-west-1:000000000000:${queue}`

@@ -8,7 +8,7 @@ import type { SqsQueue } from '../../../node/gateway/sqs/queues.ts'
 import { movableClock } from '../../helper/clock.ts'
 import { peerOn } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
-import { type Endpoint, endpointOf, queueIn, receiveFrom } from './endpoint.ts'
+import { arnOf, type Endpoint, endpointOf, queueIn, receiveFrom } from './endpoint.ts'
 
 const test = suite('sqs')
 
@@ -37,7 +37,6 @@ const attributesOf = (count: number) => Object.fromEntries(entries(count).map(({
 /** The longest tags, in characters that take most room. */
 const keyOf = (at: number) => String(at).padStart(128, '語')
 const tagsOf = (count: number) => Object.fromEntries(entries(count).map((_, at) => [keyOf(at), '語'.repeat(256)]))
-const arnOf = (queue: string) => `arn:aws:sqs:eu-west-1:000000000000:${queue}`
 
 const sends =
   <Value>(more: (value: Value) => object) =>

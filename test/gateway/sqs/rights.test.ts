@@ -4,10 +4,9 @@ import * as assert from 'uvu/assert'
 import { eventsOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { endpointOf, queueIn, refusalOf } from './endpoint.ts'
+import { arnOf, endpointOf, queueIn, refusalOf } from './endpoint.ts'
 
 const test = suite('sqs')
-const arnOf = (name) => `arn:aws:sqs:eu-west-1:000000000000:${name}`
 const redriveTo = (name) => ({
   RedrivePolicy: JSON.stringify({ deadLetterTargetArn: arnOf(name), maxReceiveCount: 1 }),
 })

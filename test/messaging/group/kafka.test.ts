@@ -8,13 +8,12 @@ import { isError } from '../../../node/index.ts'
 import type { SimulatedPeer, SimulatedWorld } from '../../../sim/index.ts'
 import { between, type Rule, testRules } from '../../helper/rules.ts'
 import { suite } from '../../helper/suite.ts'
-import { type Handle, numbers, Shift } from './shift.ts'
+import { ascending, type Handle, numbers, Shift } from './shift.ts'
 
 const test = suite('kafka')
 
 const jobs = (one: SimulatedPeer) => one.topic<number>('jobs')
 const keyOf = (value: number) => `key ${value % 10}`
-const ascending = (values: readonly number[]) => values.toSorted((x, y) => x - y)
 const keep: Handle = async () => 'kept'
 
 /** Who holds each slot, as a peer sees it. */

@@ -8,13 +8,11 @@ import type { SimulatedPeer } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { between, type Rule, testRules } from '../../helper/rules.ts'
 import { suite } from '../../helper/suite.ts'
-import { type Handle, numbers, Shift } from './shift.ts'
+import { ascending, type Handle, numbers, Shift, upTo } from './shift.ts'
 
 const test = suite('pulsar')
 
 const jobs = (one: SimulatedPeer) => one.topic<number>('jobs')
-const upTo = (count: number, from = 0) => numbers(count, from).map(({ value }) => value)
-const ascending = (values: readonly number[]) => values.toSorted((x, y) => x - y)
 const keep: Handle = async () => 'kept'
 
 /** What subscribing is refused with. */

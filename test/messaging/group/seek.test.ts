@@ -12,7 +12,7 @@ import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { jobs, place } from './members.ts'
-import { type Handle, numbers, Shift } from './shift.ts'
+import { type Handle, numbers, Shift, upTo } from './shift.ts'
 
 const test = suite('seek')
 const slow = { deadlineMs: 90_000 }
@@ -21,7 +21,6 @@ const [ann, bob] = ['ann', 'bob'] as [PeerId, PeerId]
 
 const topicOf = (one: SimulatedPeer) => one.topic<number>('jobs')
 const sorted = (values: Iterable<number>) => [...values].sort((x, y) => x - y)
-const upTo = (count: number, from = 0) => numbers(count, from).map(({ value }) => value)
 
 type DeliveryLog = Extract<GroupMessage, { type: 'work' }>
 type Fact = { seek: Era } | { work: DeliveryLog; by: PeerId } | { sum: DeliveryLog; era: Era | undefined }

@@ -92,3 +92,7 @@ export class Shift {
 
 export const numbers = (count: number, from = 0, key?: (value: number) => string) =>
   Array.from({ length: count }, (_, i) => ({ value: from + i, ...(key && { key: key(from + i) }) }))
+
+export const upTo = (count: number, from = 0) => numbers(count, from).map(({ value }) => value)
+
+export const ascending = (values: readonly number[]) => values.toSorted((x, y) => x - y)

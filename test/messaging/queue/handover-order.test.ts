@@ -3,6 +3,7 @@ import * as assert from 'uvu/assert'
 import type { QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
+import { valuesOf } from './engines.ts'
 
 const test = suite('queue')
 
@@ -48,8 +49,6 @@ test('a consumer does not wait for ever for a slot with a message in flight', ()
     await world.sleep(10_000)
     assert.ok(records.length > values.length / 2)
   }))
-
-const valuesOf = (records: QueueRecord<number>[]) => records.map(({ value }) => value)
 
 // JMS queues have both settings, and plain AMQP queues only `keepPlace`.
 for (const setting of ['strictPriority', 'keepPlace'])

@@ -20,12 +20,12 @@ import { checkReceiveOptions, checkSendOptions } from '../../../node/messaging/q
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
+import { valuesOf } from './engines.ts'
 
 const test = suite('queue')
 const slow = { deadlineMs: 90_000 }
 
 const byNumber = (x: number, y: number) => x - y
-const valuesOf = <T>(records: readonly { value: T }[]) => records.map(({ value }) => value)
 
 /** Receives until there is nothing more. */
 async function drainOf<T>(queue: Queue<T>, settle = (record: QueueRecord<T>) => record.ack()): Promise<T[]> {

@@ -3,10 +3,10 @@ import * as assert from 'uvu/assert'
 import type { Queue, QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
+import { valuesOf } from './engines.ts'
 
 const test = suite('queue')
 const open = (peer: SimulatedPeer) => peer.queue<string>('steps', { fifo: true, visibilityMs: 5_000 })
-const valuesOf = (records: readonly QueueRecord<string>[]) => records.map(({ value }) => value)
 const groupOf = ({ value }: QueueRecord<string>) => value.slice(0, 1)
 
 test('a receive returns a run of one message group, which is free again when all of it is settled', () =>

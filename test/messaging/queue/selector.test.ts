@@ -4,12 +4,11 @@ import { limits } from '../../../node/base/limits.ts'
 import { type ConsumeOptions, isError, type QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
+import { range, valuesOf } from './engines.ts'
 
 const test = suite('selectors')
 const slow = { deadlineMs: 120_000 }
 
-const range = (count: number) => Array.from({ length: count }, (_, i) => i)
-const valuesOf = (records: readonly { value: number }[]) => records.map(({ value }) => value)
 const jobs = (peer: SimulatedPeer) => peer.queue<number>('jobs', { visibilityMs: 300_000 })
 
 function fill(peer: SimulatedPeer, values: number[], headersOf: (value: number) => Record<string, string>) {

@@ -8,6 +8,7 @@ import type { SimulatedWorld } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { between, type Rule, testRules } from '../../helper/rules.ts'
 import { suite } from '../../helper/suite.ts'
+import { valuesOf } from './engines.ts'
 
 const test = suite('sqs')
 
@@ -50,7 +51,6 @@ async function all(queue: Queue<string>, waitMs = 3_000): Promise<string[]> {
   }
 }
 
-const valuesOf = (records: readonly { value: string }[]) => records.map(({ value }) => value)
 const countsOf = async (queue: Queue<string>) => {
   const { records, ready, inFlight, delayed, dead } = await queue.stats()
   return { records, ready, inFlight, delayed, dead }

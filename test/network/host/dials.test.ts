@@ -7,7 +7,7 @@ import { limits } from '../../../node/base/limits.ts'
 import type { PeerId } from '../../../node/base/types.ts'
 import { DialQueue } from '../../../node/network/host/dials.ts'
 import { createHost, type Host } from '../../../node/network/host/host.ts'
-import { handClock } from '../../helper/clock.ts'
+import { handClock, turns } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { member, ports } from '../friends/member.ts'
@@ -16,9 +16,6 @@ import { silentAddresses } from './silent.ts'
 const test = suite('host/dials')
 const [ann, ben] = ['ann', 'ben'] as [PeerId, PeerId]
 const at = (...ports: number[]) => ports.map((port) => multiaddr(`/ip4/192.0.2.${port}/tcp/4001`))
-const turns = async () => {
-  for (let i = 0; i < 5; i++) await new Promise<void>((resolve) => setImmediate(resolve))
-}
 
 /** Dials that end when they are told to. */
 function dialsByHand() {

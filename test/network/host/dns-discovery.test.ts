@@ -4,14 +4,10 @@ import type { PeerId } from '../../../node/base/types.ts'
 import { DnsDiscovery, parseDnsName } from '../../../node/network/host/dns-discovery.ts'
 import { TwinError } from '../../../node/network/host/transport.ts'
 import { checkPeerOptions } from '../../../node/peer/options.ts'
-import { handClock } from '../../helper/clock.ts'
+import { handClock, turns } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('host/dns-discovery')
-
-const turns = async () => {
-  for (let i = 0; i < 5; i++) await new Promise<void>((resolve) => setImmediate(resolve))
-}
 
 test('whoever is at an address of the name is found, also when it comes later, and oneself is not', async () => {
   const clock = handClock()
