@@ -73,6 +73,8 @@ export const topicLimits = {
   gatherBatchesMax: 256,
   /** How long `publishMany` may spend filling one batch (guess: the time for 20,000 records). */
   fillMsMax: 20,
+  /** The turns of the event loop that a batch waits while several publishers keep adding to it. */
+  gatherTurnsMax: 4,
   /** Unconfirmed batches per topic. At the limit, the next batch waits. */
   unconfirmedBatchesMax: 1_000,
 

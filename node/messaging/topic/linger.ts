@@ -38,9 +38,7 @@ export class BatchLinger {
     // Giving `publishMany` another turn of the event loop makes a fan-out a sixth faster.
     if (isFilling && !isFull && now < this.#sealedAt + limits.fillMsMax) return this.#pause(0)
     const ms = this.#isEnough(bytes) ? 0 : this.#pacing.waitMs(now)
-    if (ms > 0) return this.#pause(ms)
-    this.#isAwaited = false
-    return undefined
+    return ms > 0 ? this.#pause(ms) : undefined
   }
 
   #pause(ms: number): Promise<void> {
@@ -72,6 +70,7 @@ export class BatchLinger {
    * waiting for friends to store the batch.
    */
   onSealed(seq: number, bytes: number, isAwaited: boolean): boolean {
+    this.#isAwaited = false
     this.#sealedAt = this.#clock.now()
     return this.#pacing.onSealed({ seq, bytes, isAwaited }, this.#sealedAt)
   }

@@ -15,6 +15,7 @@ import type { Batch } from '../../base/wire/head.ts'
 import type { FeedWriter } from '../../storage/feed/writer.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Confirmations, ConfirmOptions } from './confirm.ts'
+import type { Gathering } from './gathering.ts'
 import type { BatchLinger } from './linger.ts'
 
 /**
@@ -44,6 +45,7 @@ export interface RecordWriter {
 
 export interface PublisherOptions {
   linger: BatchLinger | undefined
+  gathering?: Gathering | undefined
   /** If true, a friend stores each batch first, so that a crash leaves no batch that appears only after a restart. */
   writesLast?: boolean
   openLog(): TopicLog | Promise<TopicLog>
@@ -228,11 +230,11 @@ export class Publisher implements RecordWriter {
         await this.#idle.next()
         continue
       }
-      const linger = this.#options.linger?.wait({
-        bytes: this.#queuedBytes,
-        isFull: next.isFull || this.#queue.length > 1,
-        isFilling: next.runs.at(-1)?.sink.isFilling === true,
-      })
+      const isFull = next.isFull || this.#queue.length > 1
+      const isFilling = next.runs.at(-1)?.sink.isFilling === true
+      const linger =
+        this.#options.linger?.wait({ bytes: this.#queuedBytes, isFull, isFilling }) ??
+        this.#options.gathering?.wait(next.runs.length, isFull)
       if (linger !== undefined) {
         await linger
         continue

@@ -9,6 +9,7 @@ import type { Deletion } from '../../cluster/registry/topics.ts'
 import { FeedWriter } from '../../storage/feed/writer.ts'
 import { Confirmations, type ConfirmOptions, type CopyRule } from './confirm.ts'
 import { autoNeed, needsOtherZone, type Surroundings } from './confirm-policy.ts'
+import { Gathering } from './gathering.ts'
 import { BatchLinger } from './linger.ts'
 import { Publisher, type RecordWriter } from './publisher.ts'
 import { publishStall, type Stall } from './stall-alerts.ts'
@@ -126,6 +127,7 @@ export class Publishers {
     const publisher = new Publisher({
       writesLast,
       linger,
+      gathering: isMemory || passingKindOf(topic) ? undefined : new Gathering(clock),
       feedsEndedAt,
       openLog: () => (registry.isDeleted(topic) ? undefined : placement.openedLog(topic)) ?? openLog(),
       isDeleted: () => registry.isDeleted(topic),
