@@ -88,6 +88,26 @@ test('a record that arrives in the moment in which all is read is read as well',
   }
 })
 
+test('a backlog of small batches reaches the dispatcher in runs, and a new record at once', async () => {
+  const { peer, log, clock } = await place()
+  const [author, backlog, sizes] = [peer(1), new Backlog(), []]
+  for (let i = 0; i < 600; i++) await author.publish(i)
+  const onRead = (hasOurs) => sizes.push(hasOurs && backlog.size)
+  const reader = readerOf({
+    log: await log(jobs),
+    clock,
+    backlog,
+    progress: new Progress(),
+    isOurs: () => true,
+    onRead,
+  })
+  await readAll(reader)
+  await author.publish(600)
+  await settle()
+  assert.equal(sizes, [250, 500, 600, 601])
+  reader.close()
+})
+
 test("records before the group's start are done once no earlier start is expected", async () => {
   const { peer, log, clock } = await place()
   const author = peer(1)

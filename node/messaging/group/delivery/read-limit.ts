@@ -39,7 +39,12 @@ export class ReadLimit {
    *   of other tenants, which should get a turn.
    */
   get hasRoom(): boolean {
-    const { size, delayed, ready, isCrowded } = this.#options.backlog
+    return this.hasRoomWith(this.#options.backlog.ready)
+  }
+
+  /** Like `hasRoom`, if only `ready` records were ready. */
+  hasRoomWith(ready: number): boolean {
+    const { size, delayed, isCrowded } = this.#options.backlog
     if (delayed >= limits.queueDelayedMax) return false
     if (ready === 0) return size < limits.groupBlockedMax
     return size < (isCrowded ? limits.queueCrowdedMax : limits.groupBacklogMax)

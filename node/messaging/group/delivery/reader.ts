@@ -62,6 +62,10 @@ export interface FeedScan {
   ends: Float64Array
 }
 
+/** A run of batches ends at this share of a full backlog, or at this size. */
+const runShare = 1 / 20
+const runBytes = 256 * 1024
+
 export class Reader {
   /** The approximate size of the largest record read so far, in any slot. */
   recordBytesMax = 0
@@ -278,21 +282,7 @@ export class Reader {
         this.#again = false
         this.#isFull = false
         await this.#begin()
-        while (this.#limit.hasRoom) {
-          const pause = this.#options.clock.breathe()
-          if (pause !== undefined) await pause
-          const [from, restarts] = [this.#offset, this.#restarts]
-          this.#missed.beforeRead(from, this.#low.offset)
-          const at = await this.#options.log.at(from)
-          if (at === undefined || 'damaged' in at || this.#closed) break
-          const merge = this.#restarts === restarts ? this.#options.merge : undefined
-          const older = merge && (await merge.older(at, !this.#scans.has(at.batch.head.feed)))
-          if (this.#closed) break
-          // `restart` may have moved the offset back during the read.
-          if (this.#restarts !== restarts) continue
-          if (older === undefined) this.#pass(at)
-          else this.#options.onRead(this.#take(older, { scans: this.#scans }))
-        }
+        while (this.#limit.hasRoom) if (!(await this.#readRun())) break
         if (!this.#limit.hasRoom && this.#options.attributesOf !== undefined && !this.#options.byKey) {
           const isBusy = await this.#lookAhead()
           this.#again ||= isBusy || this.#limit.hasRoom || this.#ahead?.isNeeded(this.#offset) === true
@@ -309,10 +299,47 @@ export class Reader {
     }
   }
 
-  #pass(at: StoredBatch): void {
+  /**
+   * Reads several small batches as if they were one, because a dispatcher that shared out each of them would send its
+   * consumers single records. Resolves with false if there is nothing more to read.
+   */
+  async #readRun(): Promise<boolean> {
+    const pause = this.#options.clock.breathe()
+    if (pause !== undefined) await pause
+    const { backlog } = this.#options
+    // Consumers that hold the whole backlog will take this run too.
+    const isStarved = backlog.ready === 0 && backlog.size >= limits.groupBacklogMax
+    let [records, bytes, hasOurs] = [0, 0, false]
+    try {
+      while (records < runShare * limits.groupBacklogMax && bytes < runBytes) {
+        const [from, restarts] = [this.#offset, this.#restarts]
+        this.#missed.beforeRead(from, this.#low.offset)
+        const at = await this.#options.log.at(from)
+        if (at === undefined || 'damaged' in at || this.#closed) return false
+        const merge = this.#restarts === restarts ? this.#options.merge : undefined
+        const older = merge && (await merge.older(at, !this.#scans.has(at.batch.head.feed)))
+        if (this.#closed) return false
+        // `restart` may have moved the offset back during the read.
+        if (this.#restarts !== restarts) break
+        if (older === undefined && !this.#pass(at)) break
+        const next = older ?? at
+        if (this.#take(next, { scans: this.#scans })) hasOurs = true
+        records += next.batch.head.fields.count
+        bytes += next.batch.head.fields.rawBytes
+        if (this.#offset >= this.#options.log.endOffset || !this.#limit.hasRoomWith(isStarved ? 0 : backlog.ready))
+          break
+      }
+      return true
+    } finally {
+      if (records > 0 && !this.#closed) this.#options.onRead(hasOurs)
+    }
+  }
+
+  /** Moves past a batch. Returns false if its records were taken earlier. */
+  #pass(at: StoredBatch): boolean {
     this.#offset = at.nextOffset
     this.#missed.onRead(at.nextOffset)
-    if (!this.#options.merge?.wasEarly(at)) this.#options.onRead(this.#take(at, { scans: this.#scans }))
+    return !this.#options.merge?.wasEarly(at)
   }
 
   /** In a FIFO queue, no record may overtake the unread records of its key, so only other queues look ahead. */
@@ -418,8 +445,9 @@ export class Reader {
     const entry = { slot, feed, index, from, stamp, offset: offset + i, lane, seq: head.seq, time, wasDelivered }
     const heldBack = this.#heldBack(feed, index, attributes)
     const large = head.rawBytes < limits.groupLargeRecordBytes * head.count ? undefined : largeOf(records, i)
-    if (attributes === undefined && heldBack === undefined && large === undefined) backlog.add(entry)
-    else backlog.add({ ...entry, ...attributes, ...heldBack, ...large, ...(inKey && { dedupId }) })
+    if (attributes !== undefined || heldBack !== undefined || large !== undefined)
+      Object.assign(entry, attributes, heldBack, large, inKey && { dedupId })
+    backlog.add(entry)
   }
 
   /**
