@@ -236,6 +236,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return this.#newestPending?.get(feed)
   }
 
+  release(batch: Batch): void {
+    const row = this.#logIndex.feeds.get(batch.head.feed)?.row(batch.head.fields.seq)
+    if (row !== undefined) this.#reader.release(row, batch)
+  }
+
   offsetOf(feed: FeedId, seq: number): number | undefined {
     const row = this.#logIndex.feeds.get(feed)?.row(seq)
     return row === undefined ? undefined : this.#logIndex.rows.firstOffset(row)

@@ -16,6 +16,7 @@ const forgottenMax = 100
 const aheadBytesMax = 512 * 1024
 const aheadFramesMax = 64
 const readersMax = 16
+const readAhead = new WeakSet<Batch>()
 
 export class BatchReader {
   readonly #parts: LogParts
@@ -98,7 +99,9 @@ export class BatchReader {
         frames.length === 1 ? bytes : new Uint8Array(bytes.subarray(from, from + length)),
         firstOffset,
       )
-      if (batch !== undefined) this.keep(firstOffset, batch)
+      if (batch === undefined) return undefined
+      this.keep(firstOffset, batch)
+      readAhead.add(batch)
       return batch
     })[0]
   }
@@ -124,6 +127,10 @@ export class BatchReader {
 
   keep(offset: number, batch: Batch): void {
     this.#parts.cache.put(this.#cacheKey(offset), batch)
+  }
+
+  release(row: number, batch: Batch): void {
+    if (readAhead.has(batch)) this.#parts.cache.delete(this.#cacheKey(this.#logIndex.rows.firstOffset(row)))
   }
 
   /** Evicts the log's newest batches from the cache. Older batches expire from the cache within a minute. */

@@ -122,6 +122,11 @@ export interface TopicLog {
   read(feed: FeedId, seq: number): Promise<Batch | undefined>
   /** Like `read`, but returns the batch only if it is in the cache. */
   recent(feed: FeedId, seq: number): Batch | undefined
+  /**
+   * Evicts a batch from the cache if it was read ahead from the disk. A backlog that passes through then neither
+   * displaces recent batches nor causes full garbage collections.
+   */
+  release(batch: Batch): void
   /** Reads only the head. Unlike `read`, also finds refetched batches that are waiting in the repair buffer. */
   head(feed: FeedId, seq: number): Promise<SignedHead | undefined>
   /**

@@ -103,6 +103,8 @@ class FakeLog implements PartitionLog {
     return []
   }
 
+  release(): void {}
+
   recent(): undefined {
     return undefined
   }

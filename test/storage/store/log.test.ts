@@ -65,6 +65,22 @@ test('in memory what is not at hand any more is read back without checksums', as
   assert.is(Buffer.compare(read?.body ?? Buffer.alloc(0), batches[0]?.body as Uint8Array), 0)
 })
 
+test('a released batch leaves the cache only if it was read ahead, and can be read again', async ({ use }) => {
+  const [place, a] = [folder(), feed(1)]
+  const old = a.many(4)
+  const first = await place.open()
+  await first.log.append(old)
+  await first.close()
+  const { log } = use(await place.open())
+  await log.append([a.next()])
+  for (const seq of [1, 2, 3, 5]) log.release(await log.read(a.id, seq))
+  assert.equal(
+    [2, 3, 4, 5].filter((seq) => log.recent(a.id, seq)),
+    [4, 5],
+  )
+  assert.equal((await log.read(a.id, 3)).body, old[2].body)
+})
+
 test('what waits while a write is under way shares the next sync', async ({ use }) => {
   const { disk, counts } = faultyDisk(memoryDisk())
   const { log } = use(await folder(disk).open())

@@ -5,7 +5,7 @@ import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { blockHeaderOf } from '../../../base/wire/block.ts'
 import type { Partition } from '../replica/partition.ts'
-import { blocksOf } from '../state/log-part.ts'
+import { passingBlocksOf } from '../state/log-part.ts'
 
 export class BlockPrefetch {
   readonly #clock: Clock
@@ -31,7 +31,7 @@ export class BlockPrefetch {
     await this.#clock.tasks.sleep(0)
     for (let [next, bytes] = [offset, 0]; bytes < bytesMax && this.#latest.get(partition.topic) === own; ) {
       const stored = next < partition.stored.chain.committedEnd ? await partition.batchAt(next) : undefined
-      const blocks = stored && blocksOf(stored.batch)
+      const blocks = stored && passingBlocksOf(stored.batch)
       if (stored === undefined || blocks === undefined) return
       bytes += stored.batch.body.length
       next = blocks.reduce((sum, block) => sum + blockHeaderOf(block).span, stored.offset)

@@ -12,7 +12,7 @@ import {
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
 import type { Partition } from '../replica/partition.ts'
 import { exactRecordOf } from '../state/block-part.ts'
-import { blocksOf, type LogPart } from '../state/log-part.ts'
+import { type LogPart, passingBlocksOf } from '../state/log-part.ts'
 
 /** The readable range of a partition. */
 export interface Bounds {
@@ -88,7 +88,7 @@ async function* blocksFrom(
 ): AsyncGenerator<Found> {
   for (let next = offset; next < end; ) {
     const stored = await partition.batchAt(next)
-    const blocks = stored && blocksOf(stored.batch)
+    const blocks = stored && passingBlocksOf(stored.batch)
     if (stored === undefined || blocks === undefined) {
       const part = await partition.read(next, partition.stored.chain.committedEnd)
       if (part === undefined) return
@@ -104,6 +104,7 @@ async function* blocksFrom(
       if (after > next && first < end) yield { parts: forKafka(block, first), next: after }
       first = after
     }
+    partition.release(stored.batch)
     next = first
   }
 }
@@ -179,7 +180,7 @@ async function timesFrom(
   timeMin: number,
 ): Promise<{ found: Iterable<TimedOffset>; next: number } | undefined> {
   const stored = await partition.batchAt(offset)
-  const blocks = stored && blocksOf(stored.batch)
+  const blocks = stored && passingBlocksOf(stored.batch)
   if (stored === undefined || blocks === undefined) {
     const part = await partition.read(offset, partition.stored.chain.committedEnd)
     return part && { found: timesIn(part), next: part.next }

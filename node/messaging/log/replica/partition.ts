@@ -402,6 +402,10 @@ export class Partition {
     return batch && { batch, offset: place.offset }
   }
 
+  release(batch: Batch): void {
+    this.#options.log.release(batch)
+  }
+
   onMessage(from: ReplicaId, message: LogMessage): void {
     if (this.#isClosed) return
     switch (message.type) {

@@ -22,7 +22,7 @@ import { MessageReader, MessageWriter } from '../../../base/wire/protobuf.ts'
 import { openRecords, type RecordBatch } from '../../../base/wire/record.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { isRemoval } from '../../topic/compaction-scan.ts'
-import { recordsOf } from '../../topic/message.ts'
+import { openBatch, recordsOf } from '../../topic/message.ts'
 import { decodeNotes } from './batch-notes.ts'
 import { partOfRecords } from './block-part.ts'
 
@@ -60,10 +60,14 @@ export function decodeValue(codec: Codec, value: Uint8Array): unknown {
 }
 
 /** Returns the blocks of a batch, or undefined if the batch has ordinary records. */
-export function blocksOf(batch: Batch): Uint8Array[] | undefined {
-  const records = recordsOf(batch)
+export function blocksOf(batch: Batch, records = recordsOf(batch)): Uint8Array[] | undefined {
   if (records === undefined || !decodeNotes(records.value(records.count - 1)).hasBlocks) return undefined
   return Array.from({ length: records.count - 1 }, (_, at) => records.value(at))
+}
+
+/** Like `blocksOf`, but bypasses the cache of decoded batches, which would keep a released batch in memory. */
+export function passingBlocksOf(batch: Batch): Uint8Array[] | undefined {
+  return blocksOf(batch, batch.head.fields.compression === 'none' ? openBatch(batch) : undefined)
 }
 
 /**

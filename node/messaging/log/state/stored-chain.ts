@@ -29,6 +29,7 @@ export type PartitionLog = Pick<
   | 'holes'
   | 'read'
   | 'recent'
+  | 'release'
   | 'append'
   | 'onChange'
   | 'bytes'
