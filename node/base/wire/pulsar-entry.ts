@@ -11,6 +11,7 @@ import { decompressEntry } from './block-compression.ts'
 import type { BlockRecord } from './block-record.ts'
 import { WireError } from './error.ts'
 import { decodeMessage, encodeMessage, type Message } from './pulsar-fields.ts'
+import { schemaVersionHeader } from './schema.ts'
 
 export const propertyFields = { key: [1, 'text', 'required'], value: [2, 'text', 'required'] } as const
 
@@ -52,9 +53,6 @@ const singleFields = {
 
 export type EntryMetadata = Message<typeof metadataFields>
 export type EntryMessage = Omit<Message<typeof singleFields>, 'size'> & { readonly value: Buffer }
-
-/** The header that gives other protocols the version of the schema with which a Pulsar producer wrote a record. */
-export const schemaVersionHeader = 'grapevine-schema-version'
 
 /** Throws `WireError`. */
 export function metadataOf(entry: Buffer): EntryMetadata {
