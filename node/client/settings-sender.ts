@@ -29,6 +29,7 @@ export class SettingsSender<O extends Options> {
       this.#isSent = true
       return answered
     } catch (error) {
+      // After a lost connection, the peer may have restarted and lost the settings.
       if (isError(error, 'ApiFailed') && error.data.status === 0) this.#isSent = false
       throw error
     }

@@ -47,6 +47,7 @@ export class Exemptions {
     this.#disturbed = faults
       .filter(({ event }) => ['links', 'disk'].includes(flagsOf(event).disturbs))
       .map(({ event, at, endedAt }) => ({ from: at, to: end(endedAt) + settleMs, why: `fault: ${event.kind}` }))
+    // After a power cut, heartbeats that pass through the dead peer are lost until its friends notice the failure.
     for (const { what, peer, at } of peerNotes)
       if (what === 'power') this.#disturbed.push({ from: at, to: at + settleMs, why: 'fault: power', peer })
     for (const { from, to } of relayStopsOf(evidence))

@@ -115,6 +115,7 @@ function mayBeLost({ plan, history }: Evidence, { at, peer, outcome }: Publicati
   const copies = outcome?.type === 'confirmed' || outcome?.type === 'stored' ? outcome.copies : 0
   // A dishonest peer counts as one that lost data, because it may confirm a copy and never serve that copy.
   const losers = new Set(dishonest(plan))
+  // Losses count from the call, because a peer can lose its disk while its confirmation is still in transit.
   for (const note of history.peerNotes) if (note.what === 'lost' && note.at >= at) losers.add(note.peer)
   return losers.has(peer) && losers.size > copies
 }
@@ -216,6 +217,7 @@ const driftShare = 0.1
  * of `repairWaitMs`, unless a fault changed the peer's clock.
  */
 export function givenUp({ plan, history }: Evidence): Map<string, number[]> {
+  // A peer whose clock was changed cannot know how long it has waited.
   const skewed = new Set(plan.timeline.flatMap((event) => ('skewMs' in event ? [event.peer] : [])))
   const found = new Map<string, number>()
   const times = new Map<string, number[]>()

@@ -44,7 +44,7 @@ export const friendsLimits = {
   byeFewMs: 1 * second,
   /** If we disconnect a friend and it dials us again within this time, we assume that it needs us, and keep it. */
   returnMs: 60 * second,
-  /** How many returned friends (see `returnMs`) are kept in addition to `friendsMax`. Any more may be disconnected. */
+  /** How many returned friends (see `returnMs`) are kept beyond `friendsMax` and the free places of `guestsMax`. */
   returnedMax: 32,
   /** A new connection is closed unless it opens the friends protocol within this time. */
   acquaintMs: 15 * second,

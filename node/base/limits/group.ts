@@ -96,7 +96,7 @@ export const groupLimits = {
    * can cause. Above the limit, ranges are forgotten and their records are redelivered.
    */
   groupRangesMax: 250_000,
-  /** The maximum number of records in flight for one consumer. A higher setting fails with `InvalidOption`. */
+  /** The records in flight for one consumer. A higher setting, except `Infinity`, fails with `InvalidOption`. */
   groupConcurrencyMax: 1_000,
   /** The minimum time between two scans for records that have become due. */
   groupWakeMs: 20,

@@ -123,6 +123,7 @@ export class Budget {
   #passing = 0
   #unsent = 0
   #kept = 0
+  /** Counts messages instead of bytes, because the bodies of a durable queue's messages are not kept in memory. */
   #unsettled = 0
   /** True while a consumer waits because the client has too many unsettled messages. */
   #isSettlingAwaited = false

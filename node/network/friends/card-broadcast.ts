@@ -89,6 +89,7 @@ export class CardBroadcast {
         wanted.push(peer)
         hasMisfit = cards.held(peer) !== undefined
       }
+      // The flood ends because no peer accepts the same card twice.
       if (outcome !== 'new' && outcome !== 'renewed') continue
       const held = cards.held(peer)
       if (held === undefined) {
@@ -182,6 +183,7 @@ export class CardBroadcast {
   /** The earlier releases, whose cards fail `knowsZones`, ignore fingerprints. */
   #usesPrints({ peer }: Link): boolean {
     const card = this.#options.cards.card(peer)
+    // A friend whose card is unknown has probably just started, so it gets the full list.
     return this.#options.cards.isLarge && card !== undefined && knowsZones(card)
   }
 

@@ -1,7 +1,8 @@
 /**
  * Finds the cards in which two peers differ, without listing all cards. The hashes of the peer ids form a tree of
  * ranges, each with 16 parts. The peers exchange fingerprints ("prints") of the parts, and descend into the parts that
- * differ. See docs/internals/mesh.md, "Large meshes".
+ * differ, so the cost of a card grows with the logarithm of the mesh's size.
+ * See docs/internals/mesh.md, "Large meshes".
  */
 import { limits } from '../../base/limits.ts'
 import {

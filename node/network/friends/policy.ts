@@ -248,6 +248,7 @@ class Plan {
 }
 
 function disconnectSurplus(view: View, needed: ReadonlySet<PeerId>, now: number): Effect[] {
+  // Guests do not count towards `friendsMax`, because they are temporary and choose their own friends.
   const peers = view.friends.filter(({ guest, isInUse }) => !guest && !isInUse)
   const guests = view.friends.filter(({ guest }) => guest).length
   const room = limits.returnedMax + Math.max(0, limits.guestsMax - guests)

@@ -32,6 +32,7 @@ export class AuthorConfirmations {
   confirm({ feed, fields }: SignedHead, isPatient: boolean, isBusy: boolean): void {
     const stored = encodeFrame({ type: 'stored', topic: fields.topic, feed, seq: fields.seq, isBusy })
     if (isPatient) {
+      // The delay lets one frame confirm several batches.
       this.#delayed.set(feed, stored)
       return
     }

@@ -1,6 +1,7 @@
 /**
  * Distributes new batches to all carriers of a topic (the peers that store it), either directly or by gossip. Also
  * handles the unrequested batches that other peers distribute.
+ * A direct push starts during the author's own write, so that all peers write in parallel (Ongaro 2014, 10.2.1).
  * See docs/internals/store.md, "Replication".
  */
 import { TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'

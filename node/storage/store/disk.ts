@@ -39,6 +39,7 @@ export function systemDisk(root: string, policy?: SyncPolicy): Disk {
   const top = resolve(root)
   const at = (path: string) => join(top, path)
   const syncsLate = policy !== undefined && policy.everyMs > 0
+  // With O_DSYNC, one system call both writes and syncs.
   const flags = constants.O_RDWR | (writesThrough && !syncsLate ? constants.O_DSYNC : 0)
   const writer = new Writer(syncsLate ? undefined : policy)
   const room = new SystemRoom(at('state'))

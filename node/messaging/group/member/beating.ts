@@ -152,6 +152,7 @@ export class Beating {
         events.emit({ type: 'slot-taken', slot: effect.slot, term: effect.term, time })
       } else if (effect.type === 'lost') {
         const { inFlight = [], unused = [] } = this.#core.opened?.dispatcher.dropSlot(effect.slot) ?? {}
+        // Write this before the heartbeat that releases the slot, so that the next holder has read it.
         reports.writeUnused(unused)
         // If we lost the slot while our lease was still valid, the new holder may deliver our in-flight records too.
         // Report those records as possible double deliveries.

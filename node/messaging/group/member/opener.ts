@@ -218,6 +218,7 @@ export class Opener {
       behindMs: (author, stamp) => topics.behindMs(author, stamp),
       isOurs: (slot) => roster.isHeld(slot),
       heldUntil: (feed, index) => sharing.loans.heldUntil(feed, index),
+      // A record nacked with a delay counts too, because a `wait` message does not tell a delay from an extension.
       isInFlight: (slot, feed, index) =>
         settings.keepInFlight === true &&
         state.progress.attempts(slot, feed, index) > 0 &&

@@ -81,6 +81,7 @@ export class Settlements {
         const { era } = state
         const full = { ...message, byReceipt: true as const, ...(era && { era }) }
         if (quorumCommit === undefined) return controlLog.announce(full)
+        // No lease is required, because a peer can use a receipt without joining the group.
         return { replicated: quorumCommit.store(full), synced: Promise.resolve() }
       },
     })

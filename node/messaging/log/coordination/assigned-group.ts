@@ -123,6 +123,7 @@ export class AssignedGroup {
     if (isReassigned || beat.generation === joins || JSON.stringify(member.stored) !== before) this.#parts.save()
     const { generation, partitions } = member.stored
     const isConfirmed = beat.generation === generation && member.owned !== undefined && isSame(member.owned, partitions)
+    // Heartbeats are more frequent during a rebalance, because each step takes one heartbeat.
     const intervalMs = this.#isStable ? (beat.intervalMs ?? limits.coordinatorBeatMs) : limits.coordinatorBeatSoonMs
     return { generation, intervalMs, partitions: isConfirmed ? null : partitions }
   }

@@ -43,7 +43,7 @@ export interface StoredTransaction extends TransactionRef {
   /** The producer that the markers name. */
   readonly marked?: ProducerRef | undefined
   readonly partitions: readonly PartitionKey[]
-  /** The offsets that the transaction commits, by group. */
+  /** The offsets that the transaction commits, by group. They share a log with the decision, so need no markers. */
   readonly offsets: readonly (readonly [group: string, offsets: readonly CommittedOffset[]])[]
   readonly startedAt: number
   readonly changedAt: number

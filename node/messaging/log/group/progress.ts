@@ -212,6 +212,7 @@ export class Progress {
    * the partition's end offset.
    */
   countFailure(end: number): void {
+    // Redriven records are delivered first, in offset order.
     const [first] = [...this.redriven].sort(([, a], [, b]) => a - b)
     if (first !== undefined) this.redriven.addTry(first[0])
     else if (this.#next < end) this.addTry(this.#next)

@@ -97,6 +97,7 @@ export class LeaderCalls {
 
   /** Call this when a partition has a new leader. */
   onLeader(topic: TopicName): void {
+    // A former leader declines its unfinished calls, so that the callers turn to the next leader at once.
     if (!this.#logs.partition(topic)?.isLeading) for (const decline of this.#running.get(topic) ?? []) decline()
     for (const [id, pending] of this.#pending) if (pending.topic === topic) this.#send(id, pending)
   }

@@ -16,7 +16,7 @@ class PriorityLevel<M extends WaitingMessage> {
   /** The messages that have never been delivered. The array entries before the index `#first` are empty. */
   #fresh: (M | undefined)[] = []
   #first = 0
-  /** The requeued messages. After sorting, the oldest message is last. */
+  /** The requeued messages, kept apart so that requeuing is cheap. After sorting, the oldest message is last. */
   readonly #returned: M[] = []
   #isSorted = true
 
