@@ -44,14 +44,12 @@ export class DurableConsumer implements Consumer {
     this.#sink = sink
     this.#flow = queue.flow
     this.#seat = seat
-    // `consume` does not accept a concurrency of 0, so a credit of 0 is applied afterwards with `limit`.
-    this.#records = queue.consume(
-      { concurrency: Math.max(1, concurrencyOf(credit)), where },
-      { ...seat, leave: () => this.#leave() },
-    )
+    // `consume` accepts neither 0 nor a large concurrency, so `limit` applies the credit.
+    const concurrency = Math.max(1, Math.min(credit, limits.groupConcurrencyMax))
+    this.#records = queue.consume({ concurrency, where }, { ...seat, leave: () => this.#leave() })
     this.#budget = budget
     this.#records.serveClient(budget)
-    if (credit === 0) this.#records.limit(0)
+    if (credit !== concurrency) this.#records.limit(credit)
     this.#credit = new Credit(credit, clock, () => this.#applyLimit())
     this.#name = queue.name
     // The leader of a log applies priorities itself. As in RabbitMQ, a classic queue's single active
@@ -99,7 +97,7 @@ export class DurableConsumer implements Consumer {
   }
 
   #applyLimit(): void {
-    this.#records.limit(this.#isPaused ? 0 : concurrencyOf(this.#credit.value))
+    this.#records.limit(this.#isPaused ? 0 : this.#credit.value)
     this.#change.wake()
   }
 
@@ -122,11 +120,14 @@ export class DurableConsumer implements Consumer {
     const records = this.#records
     const { done, value } = await records.next()
     for (let record = value; record !== undefined; record = records.nextReady()) {
-      if (!this.#sink.hasRoom()) await this.#awaitRoom(record.value.length)
+      const mustWait = !this.#sink.hasRoom()
+      if (mustWait) await this.#awaitRoom(record.value.length)
+      // A record that timed out during the wait has gone to another consumer.
+      const isLost = mustWait && !record.isHeld()
       const isForbidden = this.#sink.mayRead?.(record.headers) === false
       if (isForbidden && this.#unwatchRights === undefined) this.#selectReadable()
       this.#parts.ranks.update(this.#name)
-      if (!isForbidden && !this.#isPaused && this.#left === undefined && this.#sink.hasRoom()) {
+      if (!isForbidden && !isLost && !this.#isPaused && this.#left === undefined && this.#sink.hasRoom()) {
         record.countIn(this.#flow)
         this.#sink.onDelivery(record)
       } else record.returnUnused()
@@ -155,12 +156,4 @@ export class DurableConsumer implements Consumer {
     // A cancelled client would not consume again on another peer. So it only loses its connection.
     if (!this.#isClosed && !isDraining) this.#sink.onCancelled()
   }
-}
-
-/**
- * Converts a credit to a concurrency. The core accepts no finite value above `groupConcurrencyMax`, so a larger credit
- * becomes unlimited. The sink then enforces the credit.
- */
-function concurrencyOf(credit: number): number {
-  return credit > limits.groupConcurrencyMax ? Number.POSITIVE_INFINITY : credit
 }

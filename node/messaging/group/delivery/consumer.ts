@@ -111,10 +111,11 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
   }
 
   get #room(): number {
-    // With unlimited concurrency, avoid reading `#borrower.size`. That getter loops over all borrowed records, and such
-    // a consumer may have a very large number of them.
     if (this.#concurrency === Number.POSITIVE_INFINITY) return this.#concurrency
-    return this.#concurrency - this.#inFlight - this.#borrower.size - (this.#picked?.size ?? 0)
+    const room = this.#concurrency - this.#inFlight - (this.#picked?.size ?? 0)
+    // `#borrower.size` loops over all borrowed records, so it is read only near the limit.
+    const roomMin = room - this.#borrower.sizeMax
+    return roomMin >= limits.groupConcurrencyMax ? roomMin : room - this.#borrower.size
   }
 
   /**
@@ -320,7 +321,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
       else if (dispatcher.deliver(delivery)) {
         this.#pass(delivery, 'application')
         this.#prefetch.onDelivered()
-        if (this.#concurrency === Number.POSITIVE_INFINITY) this.#refill(dispatcher)
+        if (this.#concurrency > limits.groupConcurrencyMax) this.#refill(dispatcher)
         return new DeliveredRecord<T>(dispatcher, loaded, value.value as T)
       }
     }
@@ -329,7 +330,7 @@ export class Consumer<T> extends PullIterator<DeliveredRecord<T>> implements Loc
 
   /**
    * Asks the dispatcher for more records if this consumer's buffer is empty or half empty. Normally an acknowledgement
-   * triggers a refill. This method is used only for a consumer with unlimited concurrency, which must keep receiving
+   * triggers a refill. This method is used only if the concurrency exceeds the buffer, and the consumer must receive
    * records even if it acknowledges none.
    */
   #refill(dispatcher: Dispatcher): void {

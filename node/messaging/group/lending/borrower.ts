@@ -22,6 +22,11 @@ export class Borrower {
   /** The number of borrowed records, including records that have been requested but have not arrived. */
   get size(): number {
     if (this.#has.size > 0) this.#forgetSettled()
+    return this.sizeMax
+  }
+
+  /** Like `size`, but may still count records that are settled. */
+  get sizeMax(): number {
     return this.#has.size + this.#asked
   }
 
