@@ -33,7 +33,7 @@ export async function recover(name: string | undefined, options: PlaceOptions & 
   })
 }
 
-/** Lists the logs of applications, and the internal logs of Kafka's groups and transactions and of schemas. */
+/** Lists the logs of applications, and the internal logs of queues, schemas, and Kafka's groups and transactions. */
 async function allLogs(peer: Peer): Promise<string[]> {
   const coordinator = '$coordinator'
   const exists = await peer
@@ -50,8 +50,8 @@ async function allLogs(peer: Peer): Promise<string[]> {
   // After clusters have merged, the log of a superseded coordinator remains until its state has been taken over.
   const short = [...new Set((await peer.shortfalls()).map(({ name }) => name))]
   const superseded = short.filter((name) => name.startsWith(`${coordinator}@`))
-  const schemas = short.filter((name) => name.startsWith('$schemas.'))
-  return [...(await peer.logs()).map((log) => log.name), ...(exists ? [coordinator, ...superseded] : []), ...schemas]
+  const internal = short.filter((name) => /^\$(schemas|queues)\./.test(name))
+  return [...(await peer.logs()).map((log) => log.name), ...(exists ? [coordinator, ...superseded] : []), ...internal]
 }
 
 function describe({ log, partition, end, missing }: Stuck, members: readonly Member[]): string {

@@ -63,6 +63,7 @@ async function prepare(peer: Peer): Promise<void> {
   for (const route of ['eu.*', 'old.*']) await peer.queue('waiting').bind('shop', { route })
   for (const name of ['events', 'old-log']) await peer.log(name).create()
   await peer.log('old-log').append('old')
+  await peer.queue('quorum', { engine: 'log' }).send('kept')
   await peer.topic('old-topic').publish('old', { confirm: 2 })
   await peer.queue('old-queue').send('old', { confirm: 2 })
 }
@@ -165,7 +166,7 @@ test(
       [settings.topics, settings.queues],
       [
         ['orders', 'prices', 'waiting', 'worked'],
-        ['waiting', 'worked'],
+        ['quorum', 'waiting', 'worked'],
       ],
     )
 
@@ -189,6 +190,7 @@ test(
     await ok(all[2].run(['log', 'recover', '--yes']))
     for (const peer of all) await assertHas(peer, settings, backedUp)
     await assertWorks(all, backedUp)
+    assert.is((await all[1].client.queue('quorum').receive({ waitMs: patienceMs }))[0]?.value, 'kept')
 
     await lose(all)
     await restore('a')
