@@ -106,4 +106,14 @@ test('a gap is no definite refusal while an earlier block that timed out may sti
   assert.is(await append().catch(({ refusal }) => refusal), 'out-of-order')
 })
 
+test('a gap is no definite refusal while a second copy of a refused block may still be stored', async () => {
+  const { appender, append, pass } = appenderTo(() => true)
+  const resent = codeOf(append())
+  await pass(10)
+  const next = codeOf(append())
+  await null
+  appender.onOutcomes([1, 2].map((number) => ({ number, refusal: 'out-of-order' })))
+  assert.equal([await resent, await next], ['ConfirmTimeout', 'ConfirmTimeout'])
+})
+
 test.run()

@@ -170,9 +170,10 @@ export class Appender {
         continue
       }
       this.#pending.delete(outcome.number)
-      if ('offset' in outcome) pending.resolve(outcome.offset)
       // The leader may still accept a later copy of the block, so the outcome is unknown.
-      else if (isOutOfOrder && (pending.sends > 1 || this.#options.clock.now() < this.#gapsUntil))
+      if (isOutOfOrder && pending.sends > 1) this.#gapsUntil = this.#options.clock.now() + limits.confirmTimeoutMs
+      if ('offset' in outcome) pending.resolve(outcome.offset)
+      else if (isOutOfOrder && this.#options.clock.now() < this.#gapsUntil)
         pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
       else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
       else if ('closure' in outcome) pending.reject(this.#closed(pending, outcome.closure))
