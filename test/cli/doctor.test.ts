@@ -229,10 +229,13 @@ test('a doctor names what cannot be prepared on any machine', () => {
       at: 1_000_000,
     }).map(({ severity, cause }) => `${severity} ${cause}`)
   assert.equal(refusals('does not share our cluster secret, or is not a Grapevine peer'), ['wrong other-mesh-secret'])
-  assert.equal(refusals('does not share our cluster secret, or was looking for another peer'), [
+  assert.equal(refusals('does not share our cluster secret, was looking for another peer, or gave up waiting'), [
     'risk other-mesh-secret',
   ])
-  assert.equal(refusals('does not share our cluster secret, or was looking for another peer', 900_000), [])
+  assert.equal(
+    refusals('does not share our cluster secret, was looking for another peer, or gave up waiting', 900_000),
+    [],
+  )
   assert.equal(refusals('is another peer than the address names: take a new invite'), [])
   const trying = [{ address: '/ip4/10.0.0.9/tcp/4001', state: 'trying' as const }]
   assert.equal(causes({ status: { ...status, friends: 0, joins: trying } }), ['alone', 'loopback-only'])

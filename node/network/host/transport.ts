@@ -29,7 +29,7 @@ export type OnRefused = (address: string, reason: string) => void
 /** Explanations of a failed handshake. The accepting side sees only that the handshake broke off, and not why. */
 const reasons = {
   mesh: 'does not share our cluster secret, or is not a Grapevine peer',
-  brokenOff: 'does not share our cluster secret, or was looking for another peer',
+  brokenOff: 'does not share our cluster secret, was looking for another peer, or gave up waiting',
   identity: 'is another peer than the address names: take a new invite',
   greeting: 'is not a Grapevine peer',
 }
