@@ -15,6 +15,7 @@ export interface Ratio {
 const draws = 10_000
 const share = 0.95
 
+/** The order alternates between rounds, so that a machine that gradually slows down favours no system. */
 export function turnsOf<Name>(names: readonly Name[], rounds: number): Name[][] {
   return Array.from({ length: rounds }, (_, round) => (round % 2 === 0 ? [...names] : [...names].reverse()))
 }

@@ -30,6 +30,7 @@ const quick: Record<string, readonly SystemName[]> = {
   group: ['grapevine-memory', 'redis'],
 }
 
+/** Shorter runs are noisy, because compilation has not finished. With 60 records, results varied by 50 %. */
 const quickHops = hopWorkload.records / 2
 
 export function comparisonsOf(extent: Extent): Comparison<string>[] {

@@ -49,6 +49,7 @@ export function openingComparison({ records }: OpeningWorkload): Comparison {
 interface Taken {
   bytes: number
   ms: number
+  /** The time to open without index files, which makes the peer read the whole topic. */
   bareMs: number
 }
 
