@@ -37,6 +37,8 @@ export class DiskWatcher {
   /** The batches on all disks, by their signed heads. */
   readonly #batches: Map<string, StoredBatch>
   readonly #files = new Map<string, Frame[]>()
+  /** The frames that a fault damaged before their sync. The peer cannot know, and rightly confirms after that sync. */
+  readonly #damaged = new Map<string, Frame[]>()
   #disk: SimDisk | undefined
   /** The peer's id is known only after its start, when the disk may have copies already. */
   #owner = { id: '' }
@@ -89,7 +91,12 @@ export class DiskWatcher {
     const topics = new Set(
       (path === undefined ? [...this.#files.keys()].filter((each) => !isJournal(each)) : [path]).map(topicOf),
     )
+    const unsynced = this.#files.get(path ?? '')?.filter(({ copy }) => copy.syncedAt === never) ?? []
     const gone = this.survey()
+    const damaged = unsynced.filter(
+      ({ copy, to }) => gone.includes(copy) && to <= (this.#disk?.contentOf(path ?? '')?.size ?? 0),
+    )
+    if (path !== undefined) this.#damaged.set(path, damaged)
     for (const copy of gone) disks.destroy(copy, now)
     for (const [topic, partition] of partitions)
       if (path === undefined || topics.has(topic))
@@ -111,6 +118,9 @@ export class DiskWatcher {
     const content = this.#disk?.contentOf(path)
     const known = this.#files.get(path) ?? []
     const changedFrom = content?.takeChange() ?? 0
+    const damaged = this.#damaged.get(path)?.filter(({ to, copy }) => to <= changedFrom && copy.syncedAt === never)
+    if (damaged !== undefined) this.#damaged.set(path, damaged)
+    for (const { from, to, copy } of damaged ?? []) if (content?.isSynced(from, to)) copy.syncedAt = now
     const changed = known.splice(known.findLastIndex(({ to }) => to <= changedFrom) + 1)
     const gone = new Set(changed.map(({ copy }) => copy))
     if (content === undefined) this.#files.delete(path)

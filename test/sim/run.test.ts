@@ -21,6 +21,11 @@ testSeeds(test, {
   sharing: [1, 3],
 })
 testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
+testPlan(
+  test,
+  'a bit that flips during its sync does not make the confirmation early',
+  drawPlan(397, { peers: 3, seconds: 30, faults: ['power', 'kill', 'bitflip', 'truncate', 'fulldisk'] }),
+)
 
 testRegressions(test, { isSoak: false })
 
