@@ -103,6 +103,8 @@ export interface PeerNote {
   /** The damaged file, and the position of its first corrupt byte. */
   file?: string
   position?: number
+  /** Whether the flipped bit lay outside all intact batches. */
+  missedBatches?: boolean
   /** The topics whose files were hit. Unknown in runs with real processes. */
   topics?: string[]
 }
@@ -214,7 +216,7 @@ export class History {
     peer: string,
     what: PeerNote['what'],
     text = '',
-    harmed: Pick<PeerNote, 'file' | 'position' | 'topics'> = {},
+    harmed: Pick<PeerNote, 'file' | 'position' | 'missedBatches' | 'topics'> = {},
   ): void {
     this.peerNotes.push({ peer, at: this.#now(), what, text, ...harmed })
   }

@@ -84,7 +84,7 @@ function isStart({ what }: PeerNote): boolean {
  * Returns whether the peer reported the damage. A report from before the damage also counts, if it covers the same
  * position and the reported range was not repaired in between.
  */
-function reported(history: History, { peer, at, file, position = -1 }: PeerNote): boolean {
+function reported(history: History, { peer, at, file, position = -1, missedBatches }: PeerNote): boolean {
   const own = history.reported.filter((note) => note.peer === peer)
   return own.some(({ at: when, event: found }, i) => {
     if (found.type !== 'damage-found' || (file !== undefined && found.file !== file)) return false
@@ -95,7 +95,9 @@ function reported(history: History, { peer, at, file, position = -1 }: PeerNote)
     const isGivenUp = later.some(
       ({ event }) => event.type === 'damage-lost' && event.file === file && event.bytes === found.bytes,
     )
-    return position >= found.position && position < found.position + found.bytes && (isGivenUp || !areRepaired(later))
+    // Events do not say which range was repaired, but a simulated disk shows it.
+    const isUnrepaired = isGivenUp || (found.kind === 'damaged' && missedBatches) || !areRepaired(later)
+    return position >= found.position && position < found.position + found.bytes && isUnrepaired
   })
 }
 

@@ -142,6 +142,7 @@ export class SimulatedPeers implements SimulatedTarget {
         history.note(name, 'lost', `a bit of ${path} at ${at.position}`, {
           file: path,
           ...at,
+          missedBatches: watcher.copiesIn({ path, from: at.position, to: at.position + 1 }).length === 0,
           topics: watcher.onDamage(path),
         })
       },

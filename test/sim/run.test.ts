@@ -23,6 +23,11 @@ testSeeds(test, {
 testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
 testPlan(
   test,
+  'a bit that flips in a reported range just before its repair needs no report',
+  drawPlan(905, { peers: 3, seconds: 30, faults: ['power', 'kill', 'bitflip', 'truncate', 'fulldisk'] }),
+)
+testPlan(
+  test,
   'a bit that flips during its sync does not make the confirmation early',
   drawPlan(397, { peers: 3, seconds: 30, faults: ['power', 'kill', 'bitflip', 'truncate', 'fulldisk'] }),
 )
