@@ -79,6 +79,8 @@ export class Appender {
    * Kafka producer would send that block again with a new epoch, and so duplicate it.
    */
   #gapsUntil = Number.NEGATIVE_INFINITY
+  /** The same holds for the blocks below this number, which were pending behind such a block. */
+  #gapsBefore = 0
   #room: PromiseWithResolvers<void> | undefined
   #failure: { error: unknown } | undefined
 
@@ -171,9 +173,9 @@ export class Appender {
       }
       this.#pending.delete(outcome.number)
       // The leader may still accept a later copy of the block, so the outcome is unknown.
-      if (isOutOfOrder && pending.sends > 1) this.#gapsUntil = this.#options.clock.now() + limits.confirmTimeoutMs
+      if (isOutOfOrder && pending.sends > 1) this.#gapsBefore = this.#next
       if ('offset' in outcome) pending.resolve(outcome.offset)
-      else if (isOutOfOrder && this.#options.clock.now() < this.#gapsUntil)
+      else if (isOutOfOrder && (outcome.number < this.#gapsBefore || this.#options.clock.now() < this.#gapsUntil))
         pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
       else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
       else if ('closure' in outcome) pending.reject(this.#closed(pending, outcome.closure))
