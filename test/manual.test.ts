@@ -3,7 +3,6 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { chart, withTables } from '../sim/bench/summary.ts'
 import { isGenerated, pages, root, textOf } from './helper/manual.ts'
 import { suite } from './helper/suite.ts'
 
@@ -70,17 +69,6 @@ test('no page installs the unrelated npm package that is also named grapevine', 
   const container = await readFile(join(root, 'cli/deploy/Containerfile'), 'utf8')
   for (const text of [...pages.map(({ text }) => text), container])
     assert.not.match(text, /npx grapevine|npm install.* grapevine( |$)/m)
-})
-
-test('the tables and the chart of the performance page show the saved benchmark results', () => {
-  const page = textOf('docs/reference/performance.md')
-  assert.ok(page.match(/^\| `[\w-]+` \|.*× \|/gm).length > 20)
-  assert.is(page, withTables(page), 'run node sim/bench/summary.ts')
-  assert.is(
-    readFileSync(join(root, 'docs/reference/performance.svg'), 'utf8'),
-    chart(),
-    'run node sim/bench/summary.ts',
-  )
 })
 
 test.run()

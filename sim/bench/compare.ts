@@ -46,6 +46,8 @@ export interface Comparison<Name = SystemName> {
 
 export interface CompareOptions {
   rounds: number
+  /** The systems that take part in fewer rounds. */
+  roundsOf?: Record<string, number>
   cold?: boolean
   only?: readonly string[] | undefined
   onProgress(line: string): void
@@ -115,7 +117,8 @@ export async function compare(comparison: Comparison<string>, options: CompareOp
   }
   if (!cold) for (const system of here) await take(system, 'warm-up')
   for (const [round, order] of turnsOf(here, rounds).entries())
-    for (const system of order) turns.get(system)?.push(await take(system, `round ${round + 1} of ${rounds}`))
+    for (const system of order.filter((each) => round < (options.roundsOf?.[each] ?? rounds)))
+      turns.get(system)?.push(await take(system, `round ${round + 1} of ${rounds}`))
 
   const rows = [...loaded].map(([name, system]) => rowOf(name, system, figures, turns.get(name) ?? []))
   return { name, title, figures, rows, ratios: ratiosOf(comparison, rows), skipped }

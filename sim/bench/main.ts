@@ -11,6 +11,7 @@ import {
   changeText,
   type Extent,
   isAlike,
+  keepWithSameCommit,
   readSavedResults,
   type SavedResult,
   savedResult,
@@ -18,6 +19,8 @@ import {
   saveResults,
 } from './saved-results.ts'
 import { delaySyncs, isUndelayed } from './slow-sync.ts'
+import { keptPath, summaryOf, summaryPath } from './summary.ts'
+import { roundsOf, sections } from './summary-plan.ts'
 
 /** The maximum number of bytes that all peers together may send per byte delivered. */
 const ratioMax = 1.15
@@ -27,6 +30,7 @@ const quickRounds = 2
 /** A repeated comparison gets this many extra rounds, so that one outlier does not decide the result. */
 const againRounds = 3
 
+const onProgress = (line: string) => console.error(line)
 const keepNothing = (path: string) => saveResults(path, 'full', [])
 
 function wholeFrom(least: number): (text: string) => number {
@@ -57,6 +61,7 @@ interface Flags {
   save?: string
   against?: string
   html?: string
+  page?: boolean
 }
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(1))
@@ -67,7 +72,6 @@ async function runAll(names: readonly string[], flags: Flags): Promise<void> {
   const extent: Extent = flags.quick ? 'quick' : 'full'
   const earlier = against === undefined ? undefined : readSavedResults(against, extent)
   const rounds = flags.rounds ?? (flags.quick ? quickRounds : roundsDefault)
-  const onProgress = (line: string) => console.error(line)
   const measured: SavedResult[] = []
   const all = await Promise.all(comparisonsOf(extent).map((each) => withEarlier(each, extent)))
   const wanted = all.filter(
@@ -125,6 +129,24 @@ async function runAll(names: readonly string[], flags: Flags): Promise<void> {
   }
 }
 
+/** Writes the manual's results after each comparison, so that an interrupted run can go on with the remaining names. */
+async function runPage(names: readonly string[], { json }: Flags): Promise<void> {
+  const known = sections.map(({ name }) => name)
+  if (names.some((name) => !known.includes(name))) program.error(`--page shows only ${known.join(', ')}.`)
+  for (const comparison of comparisons.filter(({ name }) => names.length === 0 || names.includes(name))) {
+    const section = sections.find(({ name }) => name === comparison.name)
+    if (section === undefined) continue
+    const plan = roundsOf(section)
+    const options = { rounds: Math.max(...Object.values(plan)), roundsOf: plan, only: Object.keys(plan), onProgress }
+    const result = savedResult(await compare(await withEarlier(comparison, 'full'), options))
+    console.log(json ? JSON.stringify(result) : comparedText(result))
+    if (hasFailed(result) || result.skipped.some(({ system }) => system !== 'grapevine-before')) {
+      onProgress(`${result.name}: not written to the page, because a system failed or is not installed`)
+      process.exitCode = 1
+    } else writeFileSync(summaryPath, summaryOf(keepWithSameCommit(keptPath, result)))
+  }
+}
+
 /**
  * Returns whether Grapevine lost a record or failed in any round, or another system failed in every round. Lesser
  * failures of other systems only appear in the report.
@@ -174,7 +196,18 @@ program
     pathFor((path) => appendFileSync(path, '')),
   )
   .option('--json', 'a line of JSON for each comparison')
-  .action(runAll)
+  .addOption(
+    new Option('--page', "writes the manual's benchmark results").conflicts([
+      'rounds',
+      'only',
+      'syncDelay',
+      'quick',
+      'save',
+      'against',
+      'html',
+    ]),
+  )
+  .action((names: string[], flags: Flags) => (flags.page ? runPage : runAll)(names, flags))
 
 program
   .command('copies')

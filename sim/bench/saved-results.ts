@@ -50,8 +50,11 @@ function machine(): Machine {
 
 function commit(): string | undefined {
   try {
-    const args = ['describe', '--always', '--dirty']
-    return execFileSync('git', args, { cwd: import.meta.dirname, encoding: 'utf8', stdio: 'pipe' }).trim()
+    const git = (...args: string[]) =>
+      execFileSync('git', args, { cwd: import.meta.dirname, encoding: 'utf8', stdio: 'pipe' }).trim()
+    // A run changes the results and the manual itself.
+    const changes = git('status', '--porcelain', '--untracked-files=no', '--', ':/', ':!kept.json', ':!/docs')
+    return `${git('describe', '--always')}${changes === '' ? '' : '-dirty'}`
   } catch {
     // Without git or a repository, the results are saved without a commit.
     return undefined
@@ -88,6 +91,14 @@ export function saveResults(path: string, extent: Extent, measured: readonly Sav
   const placeOf = ({ name, machine }: SavedResult) => `${name} ${machine.cpu}`
   const all = [...others, ...news].sort((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1))
   writeFileSync(path, `${JSON.stringify({ ...results, [extent]: all }, null, 2)}\n`)
+}
+
+/** Replaces the full results of the same comparison, and drops those of other commits. */
+export function keepWithSameCommit(path: string, now: SavedResult): SavedResult[] {
+  const results = resultsIn(path)
+  const full = [...(results.full ?? []).filter(({ name, commit }) => name !== now.name && commit === now.commit), now]
+  writeFileSync(path, `${JSON.stringify({ ...results, full }, null, 2)}\n`)
+  return full
 }
 
 function withOthers(now: SavedResult, { at, rows, ratios }: SavedResult): SavedResult {
