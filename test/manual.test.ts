@@ -3,6 +3,8 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as assert from 'uvu/assert'
+import { readSavedResults } from '../sim/bench/saved-results.ts'
+import { keptPath, summaryOf } from '../sim/bench/summary.ts'
 import { isGenerated, pages, root, textOf } from './helper/manual.ts'
 import { suite } from './helper/suite.ts'
 
@@ -69,6 +71,13 @@ test('no page installs the unrelated npm package that is also named grapevine', 
   const container = await readFile(join(root, 'cli/deploy/Containerfile'), 'utf8')
   for (const text of [...pages.map(({ text }) => text), container])
     assert.not.match(text, /npx grapevine|npm install.* grapevine( |$)/m)
+})
+
+test('the page of benchmark results shows the saved results, which are from one commit', () => {
+  const results = readSavedResults(keptPath, 'full')
+  assert.ok(textOf('docs/reference/benchmarks.md').match(/^\|.*×\) \|$/gm).length > 20)
+  assert.match([...new Set(results.map(({ commit }) => commit))].join(), /^[0-9a-f]+$/)
+  assert.is(textOf('docs/reference/benchmarks.md'), summaryOf(results))
 })
 
 test.run()

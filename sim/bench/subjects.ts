@@ -1,6 +1,7 @@
 /**
  * Measures what idle MQTT clients cost, and how the cost of a message grows with the number of subjects.
- * Usage: `node sim/bench/subjects.ts [idle] [growth]`. See docs/reference/performance.md, "MQTT clients".
+ * Usage: `node sim/bench/subjects.ts [idle] [growth]`.
+ * See docs/reference/performance.md, "Large backlogs and many objects".
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectAsync, type MqttClient } from 'mqtt'

@@ -5,6 +5,8 @@ export type Pair = readonly [ours: string, theirs: string]
 export interface Section {
   name: string
   heading: string
+  /** Default: the title of the comparison. */
+  workload?: string
   pairs: readonly Pair[]
   /** Whether the first pair gets more rounds, because its result is close to a target. */
   isClose?: boolean
@@ -20,7 +22,13 @@ const publishing = [
 
 export const sections: readonly Section[] = [
   { name: 'amqp', heading: 'RabbitMQ clients', pairs: beside('grapevine-amqp', 'rabbitmq-classic', 'rabbitmq') },
-  { name: 'quorum', heading: 'RabbitMQ clients, three servers', pairs: beside('grapevine', 'rabbitmq-cluster') },
+  {
+    name: 'quorum',
+    heading: 'RabbitMQ clients, three servers',
+    workload:
+      'One quorum queue passes 50,000 messages of 256 B. Then a server is killed. The pause lasts until the standby consumers of nine queues each have a message',
+    pairs: beside('grapevine', 'rabbitmq-cluster'),
+  },
   { name: 'sqs', heading: 'SQS clients', pairs: beside('grapevine-sqs', 'elasticmq') },
   { name: 'kafka', heading: 'Kafka clients', pairs: beside('grapevine', 'kafka', 'kafka-synced'), isClose: true },
   { name: 'kafka-3', heading: 'Kafka clients, three servers', pairs: beside('grapevine', 'kafka') },
@@ -29,21 +37,46 @@ export const sections: readonly Section[] = [
   { name: 'pulsar', heading: 'Pulsar clients', pairs: beside('grapevine', 'pulsar'), isClose: true },
   { name: 'partitions', heading: 'Many partitions', pairs: beside('grapevine', 'kafka') },
   { name: 'queues', heading: 'Many queues', pairs: [] },
-  { name: 'publish', heading: 'Pipelined publish', pairs: publishing },
-  { name: 'publish-one', heading: 'Synchronous publish', pairs: publishing },
+  {
+    name: 'publish',
+    heading: 'Pipelined publish',
+    workload: 'One publisher keeps 500 records of 256 B in flight',
+    pairs: publishing,
+  },
+  {
+    name: 'publish-one',
+    heading: 'Synchronous publish',
+    workload: 'One publisher waits for the confirmation of each record of 256 B',
+    pairs: publishing,
+  },
   {
     name: 'group',
     heading: 'Consumer group',
+    workload: 'Ten consumers in four processes acknowledge 60,000 records of 256 B, with a prefetch of 256',
     pairs: beside('grapevine', 'jetstream', 'jetstream-cluster'),
     isClose: true,
   },
   {
     name: 'fan-out-100',
     heading: 'Fan-out',
+    workload: 'One process publishes records of 100 B to seven others. All eight peers store them',
     pairs: [...beside('grapevine-memory', 'nats'), ...beside('grapevine', 'jetstream')],
   },
-  { name: 'hop', heading: 'Latency when idle', pairs: beside('grapevine', 'nats'), isClose: true },
-  { name: 'busy', heading: 'Latency on saturated CPUs', pairs: beside('grapevine', 'jetstream-cluster') },
+  {
+    name: 'hop',
+    heading: 'Latency when idle',
+    workload:
+      "One process sends 100 B to another every 20 ms. Grapevine's figure is one hop, and that of NATS is the round trip of a request",
+    pairs: beside('grapevine', 'nats'),
+    isClose: true,
+  },
+  {
+    name: 'busy',
+    heading: 'Latency on saturated CPUs',
+    workload:
+      'Eight processes publish 1,000 records of 100 B per second in total, and each receives all. This is the worst case without a broker, because eight peers verify and store every record',
+    pairs: beside('grapevine', 'jetstream-cluster'),
+  },
 ]
 
 export function systemsOf({ pairs }: Section): string[] {

@@ -64,6 +64,14 @@ test('the benchmark names the library that a comparison lacks', async () => {
   assert.match(stderr, 'grapevine is left out: ActiveMQ (ACTIVEMQ_CLASSPATH)')
 })
 
+test('the benchmark leaves the manual alone if a system is not installed', async () => {
+  const before = readFileSync(earlier, 'utf8')
+  const { code, stderr } = await runWith({ ACTIVEMQ_CLASSPATH: '' }, '--page', 'jms').catch((error) => error)
+  assert.is(code, 1)
+  assert.match(stderr, 'jms: not written to the page')
+  assert.is(readFileSync(earlier, 'utf8'), before)
+})
+
 test('the benchmark refuses to count copies where nobody gets any', async () => {
   const { code, stderr } = await run('copies', '--peers', '1').catch((error) => error)
   assert.is(code, 2)

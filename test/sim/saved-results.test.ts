@@ -7,6 +7,7 @@ import {
   changesOf,
   changeText,
   isAlike,
+  keepWithSameCommit,
   readSavedResults,
   type SavedResult,
   savedResult,
@@ -105,6 +106,20 @@ test('what is measured anew takes the place of what was kept, and the rest stays
   saveResults(path, 'full', [savedResult(compared('b', [ratio(3)]))])
   assert.equal(medians(readSavedResults(path, 'full')), ['a 2', 'b 3'])
   assert.equal(medians(readSavedResults(path, 'quick')), ['a 5'])
+})
+
+test('the results for the manual never mix commits', ({ dir }) => {
+  const path = join(dir(), 'kept.json')
+  const keep = (name, commit) => {
+    keepWithSameCommit(path, { ...savedResult(compared(name, [])), commit })
+    return readSavedResults(path, 'full').map((result) => result.name)
+  }
+  saveResults(path, 'quick', [savedResult(compared('a', []))])
+  keep('a', 'old')
+  assert.equal(keep('b', 'old'), ['a', 'b'])
+  assert.equal(keep('a', 'old'), ['b', 'a'])
+  assert.equal(keep('a', 'new'), ['a'])
+  assert.is(readSavedResults(path, 'quick').length, 1)
 })
 
 test('a file of something else is neither read as results nor written to', ({ dir }) => {
