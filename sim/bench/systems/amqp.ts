@@ -12,7 +12,7 @@ const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../../../
 
 export const grapevineAmqp: System = {
   client: installed('amqplib'),
-  durability: 'publisher confirms, manual ack; synced to disk before it confirms',
+  durability: 'synced before it confirms',
   version: () => version,
   async start(folder) {
     const port = await freePort()

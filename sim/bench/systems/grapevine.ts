@@ -19,8 +19,7 @@ const [friendsMin, friendsMax] = [4, 8]
 
 /** The retention limit that docs/reference/performance.md recommends for peers that mostly forward records. */
 const passedOnBytes = 64 * 2 ** 20
-const inMemory =
-  'none: all peers in memory; what is fanned out is with another before it is confirmed, the newest 64 MiB are kept'
+const inMemory = 'the newest 64 MiB, only in memory; fan-out confirms when a second peer has the record'
 
 interface Kind {
   durability: string
@@ -34,8 +33,7 @@ interface Kind {
 }
 
 export const grapevine = system({
-  durability:
-    'synced to disk before it is confirmed, and by others while they read it; of a group: filled on all peers, acknowledgements counted when synced by two',
+  durability: 'synced by the publisher before it confirms; two peers sync the acknowledgements of a group',
   confirm: 0,
 })
 export const grapevineCopied = system({ durability: 'synced to disk here and by one other peer', confirm: 1 })

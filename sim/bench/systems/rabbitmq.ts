@@ -20,20 +20,12 @@ const epmd = programOf('epmd')
 
 export type QueueType = 'quorum' | 'classic'
 
-export const rabbitMq = system(
-  'quorum',
-  1,
-  'quorum queue on one node, publisher confirms, manual ack; its log is synced to disk before it confirms',
-)
-export const rabbitMqCluster = system(
-  'quorum',
-  3,
-  'quorum queue on three nodes, publisher confirms, manual ack; synced to disk by two of them before it confirms',
-)
+export const rabbitMq = system('quorum', 1, 'quorum queue on one node, synced before it confirms')
+export const rabbitMqCluster = system('quorum', 3, 'quorum queue, synced by two of three nodes before it confirms')
 export const rabbitMqClassic = system(
   'classic',
   1,
-  'durable classic queue, publisher confirms, manual ack; fan-out: none, and no acknowledgements',
+  'durable classic queue with publisher confirms (transient for fan-out)',
 )
 
 function system(type: QueueType, nodes: number, durability: string): System {
