@@ -18,12 +18,13 @@ export interface Selection {
 const table = join(import.meta.dirname, 'tiers.json')
 export const tiers: Record<string, Record<string, number>> = JSON.parse(readFileSync(table, 'utf8'))
 
-/** Their processes send without pause, and fill two cores. Beside other files, they build up a growing backlog. */
+/** Their processes fill two cores. Beside other files, they build up a growing backlog, or their logins time out. */
 const saturating = [
   'test/process/activemq-hosts.test.ts',
   'test/process/pulsar-hosts.test.ts',
   'test/client/jms/java.test.ts',
   'test/released/upgrade.test.ts',
+  'test/pack.test.ts',
 ]
 
 const tierOf = (path: string) => Object.keys(tiers).find((tier) => path in tiers[tier]) ?? 'main'
