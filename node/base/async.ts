@@ -1,10 +1,24 @@
 /** Timeouts, and ways to order asynchronous work. Work that no caller awaits belongs to `tasks.ts`. */
-import type { Timers } from './ports.ts'
+import type { Timer, Timers } from './ports.ts'
 import { awaitedElsewhere } from './tasks.ts'
 
 /** For the short pauses of a loop that notices by itself when its owner closes. Otherwise use `Tasks.sleep`. */
 export function sleep(timers: Timers, ms: number): Promise<void> {
   return new Promise((resolve) => void timers.after(ms, resolve))
+}
+
+/**
+ * Like `timers.after`, for a deadline of the other side of a connection. A pause of this process counts for at most a
+ * tenth of `ms`, because Node runs overdue timers before it reads what has arrived in the meantime.
+ */
+export function afterAwake(timers: Timers, ms: number, act: () => void): Timer {
+  const steps = 10
+  let timer: Timer
+  const wait = (step: number): void => {
+    timer = timers.after(ms / steps, step === steps ? act : () => wait(step + 1))
+  }
+  wait(1)
+  return { cancel: () => timer.cancel() }
 }
 
 /** Settles like `work`, or resolves with undefined after `ms`. The work itself goes on. */

@@ -3,6 +3,7 @@
  * is short, and closing. Each protocol supplies a `Conversation`, which reads and writes its frames.
  */
 
+import { afterAwake } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo, Multiplexed, OpenConnection } from '../../broker/connections.ts'
 import { BrokerError } from '../../broker/errors.ts'
@@ -77,6 +78,7 @@ export class ClientConnection implements OpenConnection {
   #login: Login | undefined
   #timer: Timer
   #lastActivityAt: number
+  #lastBeatAt = 0
   #receivedBytes = 0
   #isPaused = false
   /** Set from the client's first message during a shortage. Resolves when the shortage or the connection ends. */
@@ -103,7 +105,7 @@ export class ClientConnection implements OpenConnection {
     })
     this.outbox = new Outbox({ stream, clock, budget: this.budget, onRoom: () => this.conversation.onRoom() })
     this.#throttle = new Throttle(parts.broker.usage, clock, () => this.#updatePaused())
-    this.#timer = clock.after(limits.clientLoginMs, () => stream.destroy())
+    this.#timer = afterAwake(clock, limits.clientLoginMs, () => stream.destroy())
     this.conversation = converse(this)
     stream.start({
       onData: (chunk) => {
@@ -159,6 +161,7 @@ export class ClientConnection implements OpenConnection {
 
   #beat(heartbeat: Heartbeat | undefined): void {
     this.#timer.cancel()
+    this.#lastBeatAt = this.clock.now()
     if (heartbeat !== undefined) this.#timer = this.clock.every(heartbeat.ms / 2, () => this.#onHeartbeat(heartbeat))
   }
 
@@ -257,7 +260,7 @@ export class ClientConnection implements OpenConnection {
     this.#isEnding = true
     this.#parts.broker.connections.open.delete(this)
     this.#timer.cancel()
-    this.#timer = this.clock.after(limits.clientLoginMs, () => this.destroy())
+    this.#timer = afterAwake(this.clock, limits.clientLoginMs, () => this.destroy())
   }
 
   /** Sends the remaining output, and closes the connection. */
@@ -295,11 +298,16 @@ export class ClientConnection implements OpenConnection {
   }
 
   #onHeartbeat({ ms, silenceMs = 2 * ms, send }: Heartbeat): void {
+    // A pause of this process does not count as silence, because what arrived in that time has not been read yet.
+    const now = this.clock.now()
+    const suspendedMs = Math.max(0, now - this.#lastBeatAt - ms / 2)
+    this.#lastActivityAt = Math.min(now, this.#lastActivityAt + suspendedMs)
+    this.#lastBeatAt = now
     // While reading is paused, we cannot see the client's heartbeats, so the heartbeat timeout normally does not apply.
     // It does apply if the client has left too much output unread (`isUnread`). In that case, the client times out when
     // it stops reading its output.
     const isSilenceExpected = this.#isPaused && !this.budget.isUnread
-    if (!isSilenceExpected && this.clock.now() - this.#lastActivityAt > silenceMs) this.destroy()
+    if (!isSilenceExpected && now - this.#lastActivityAt > silenceMs) this.destroy()
     else if (this.outbox.isEmpty) send()
   }
 

@@ -146,4 +146,25 @@ test('a client has a limited time to log in, and to leave after the end', () => 
   )
 })
 
+test('a pause of the peer does not count towards the deadlines of its clients', () => {
+  const { clock, connect } = begin()
+  const clients = [connect({ logsIn: false }), connect({ heartbeatMs: 1_000 }), connect()]
+  const destroyed = () => clients.map(({ stream }) => stream.isDestroyed)
+  clients[2].connection.end()
+  clock.stand(6 * limits.clientLoginMs)
+  clock.pass(1_000)
+  assert.equal(destroyed(), [false, false, false])
+  clock.pass(limits.clientLoginMs)
+  assert.equal(destroyed(), [true, true, true])
+})
+
+test('a silent client times out after the system clock was set back', () => {
+  const { clock, connect } = begin()
+  const { stream } = connect({ heartbeatMs: 1_000 })
+  const { now } = clock
+  clock.now = () => now() - 3_600_000
+  clock.pass(3_000)
+  assert.ok(stream.isDestroyed)
+})
+
 test.run()
