@@ -546,7 +546,7 @@ export class Logs {
     this.queues.onChange(topic)
     if (isNew) this.registers.requests.onLeader(topic)
     if (isNew) this.calls.onLeader(topic)
-    if (isNew || partition === undefined) this.sharing.onLeader(topic)
+    if (isNew || partition === undefined) this.sharing.onLeader(topic, isNew)
     for (const { topic: its, appender } of this.appenders.values()) {
       if (its !== topic) continue
       if (isNew) appender.onLeader()

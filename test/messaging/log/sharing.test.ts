@@ -222,6 +222,25 @@ withLog('an exclusive consumer or producer that was cut off does nothing once it
   assert.is((await status(kept)).lag, 6)
 })
 
+withLog('a producer keeps its name while the leadership moves', async ({ hosts, leader, world }) => {
+  const lost = []
+  const terms = { name: 'till', access: 'shared', producer: -1, writersMax: 9 }
+  const register = (at) =>
+    on(hosts[at], (peer) => {
+      const { groups } = peer.broker.enter(anybody, '/').logs.find('l', 'see').partition(0)
+      return groups.registration(terms, { onReady() {}, onLost: (error) => lost.push(error) }).open()
+    })
+  const first = await leader()
+  await register((first + 1) % 3)
+  const closing = on(hosts[first], (peer) => peer.close())
+  for (let turn = 0; turn < 300; turn++) {
+    assert.is(await register((first + 2) % 3).catch(({ refusal }) => refusal), 'busy')
+    await world.sleep(10)
+  }
+  await closing
+  assert.equal(lost, [])
+})
+
 withLog('records that reach a paused consumer after its lease has expired are not delivered', async (tools) => {
   const { fill, status, leader, world, hosts, until } = tools
   const kept = await leader()

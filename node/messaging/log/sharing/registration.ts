@@ -1,7 +1,6 @@
 /** Keeps one producer registered with the leader of a partition, on the producer's peer. See `writers.ts`. */
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import type { Timer } from '../../../base/ports.ts'
 import { awaitedElsewhere, expecting } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { type Flow, partNameOf } from '../../topic/traffic.ts'
@@ -25,7 +24,7 @@ export class Registration {
   readonly #events: RegistrationEvents
   readonly #id: string
   #epoch: number | undefined
-  #timer: Timer | undefined
+  #stopWaiting: (() => void) | undefined
   #asking: Promise<unknown> | undefined
   #isClosed = false
 
@@ -53,7 +52,7 @@ export class Registration {
   /** Never rejects. If the leader is unreachable, the registration expires. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#timer?.cancel()
+    this.#stopWaiting?.()
     this.#logs.topics.traffic.logFlows.delete(partNameOf(this.#topic, this.#id))
     await this.#asking
     await this.#logs.sharing
@@ -61,10 +60,20 @@ export class Registration {
       .catch(expecting(...sharingErrors))
   }
 
+  /** A new leader does not know the producer, so the renewal is then due at once. */
   #renewLater(): void {
+    if (this.#isClosed) return
     const ms = this.#epoch === undefined ? limits.logTickMs : limits.logLeaseMs / 3
-    const renew = () => void this.#renew().catch(this.#logs.clock.tasks.reporting('renew a producer'))
-    if (!this.#isClosed) this.#timer = this.#logs.steady.after(ms, renew)
+    const renew = () => {
+      this.#stopWaiting?.()
+      this.#renew().catch(this.#logs.clock.tasks.reporting('renew a producer'))
+    }
+    const timer = this.#logs.steady.after(ms, renew)
+    const unwatch = this.#logs.sharing.watchLeader(this.#topic, renew)
+    this.#stopWaiting = () => {
+      timer.cancel()
+      unwatch()
+    }
   }
 
   async #renew(): Promise<void> {

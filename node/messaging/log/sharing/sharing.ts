@@ -34,6 +34,7 @@ export class Sharing {
   readonly #leaderships = new Map<TopicName, Leadership>()
   /** The partitions that have a new leader, whose groups may have consumers that must expire. */
   readonly #unvisited = new Set<TopicName>()
+  readonly #watchers = new Map<TopicName, Set<() => void>>()
   #tickedAt = 0
 
   constructor(logs: Logs) {
@@ -41,7 +42,12 @@ export class Sharing {
     this.authority = new Authority(logs)
     this.#serveConsumers()
     this.#serveGroups()
-    this.#serve(registerCall, ({ writers }, { id, isRenewal, ...terms }) => writers.register(id, terms, isRenewal))
+    this.#serve(registerCall, ({ writers }, { id, isRenewal, ...terms }, { topic, voters }) => {
+      // The producers of the previous leader go first, so that a new one does not take their name or fence them.
+      const mayDisplace = !isRenewal && (!terms.replaces || terms.access !== 'shared')
+      if (mayDisplace && voters.length > 1 && this.#unvisited.has(topic)) return undefined
+      return writers.register(id, terms, isRenewal)
+    })
     this.#serve(unregisterCall, ({ writers }, { id }) => writers.unregister(id) ?? {})
     this.#serve(writersCall, ({ writers }) => ({ writers: writers.list() }))
     this.#serve(calls.locateCall, async (_, { offsets }, partition) => {
@@ -88,9 +94,19 @@ export class Sharing {
     }
   }
 
-  onLeader(topic: TopicName): void {
+  /** Calls `act` when the partition has a new leader. Returns a function that stops this. */
+  watchLeader(topic: TopicName, act: () => void): () => void {
+    const watchers = this.#watchers.get(topic) ?? new Set()
+    this.#watchers.set(topic, watchers.add(act))
+    return () => {
+      if (watchers.delete(act) && watchers.size === 0) this.#watchers.delete(topic)
+    }
+  }
+
+  onLeader(topic: TopicName, isNew: boolean): void {
     if (this.#logs.partition(topic)?.isLeading) this.#unvisited.add(topic)
     else this.#end(topic)
+    if (isNew) for (const act of [...(this.#watchers.get(topic) ?? [])]) act()
   }
 
   /** Call this every `limits.logTickMs`. */
