@@ -43,7 +43,7 @@ export class Sharing {
     this.#serveConsumers()
     this.#serveGroups()
     this.#serve(registerCall, ({ writers }, { id, isRenewal, ...terms }, { topic, voters }) => {
-      // The producers of the previous leader go first, so that a new one does not take their name or fence them.
+      // A new leader defers a producer that could take a name or fence others, so that existing ones can renew first.
       const mayDisplace = !isRenewal && (!terms.replaces || terms.access !== 'shared')
       if (mayDisplace && voters.length > 1 && this.#unvisited.has(topic)) return undefined
       return writers.register(id, terms, isRenewal)
