@@ -7,6 +7,8 @@
 import { createRequire } from 'node:module'
 import { type Cipher, chacha, type Secret, tagBytes } from './cipher.ts'
 
+const rounds = 7
+
 let found: Cipher | 'none' | undefined
 
 /**
@@ -16,21 +18,26 @@ let found: Cipher | 'none' | undefined
 export function fastAes(now: () => number): Cipher | undefined {
   if (found === undefined) {
     const aes = openAes()
-    found = aes !== undefined && msOf(aes, now) < msOf(chacha, now) ? aes : 'none'
+    found = aes !== undefined && isFaster(aes, chacha, now) ? aes : 'none'
   }
   return found === 'none' ? undefined : found
 }
 
-function msOf(cipher: Cipher, now: () => number): number {
-  const text = new Uint8Array(16_384)
+/**
+ * The ciphers take turns, so that a slow moment of the machine affects both. They encrypt a full frame, because the
+ * cost of the calls hides much of their difference in a small one.
+ */
+export function isFaster(cipher: Cipher, other: Cipher, now: () => number): boolean {
+  const text = new Uint8Array(65_536)
   const sealed = new Uint8Array(text.length + tagBytes)
   const secret = { key: new Uint8Array(32), nonce: new Uint8Array(12), ad: new Uint8Array(0) }
-  const times = Array.from({ length: 4 }, () => {
+  const msOf = (each: Cipher) => {
     const from = now()
-    cipher.seal([text], sealed, secret)
+    each.seal([text], sealed, secret)
     return now() - from
-  })
-  return Math.min(...times)
+  }
+  const wins = Array.from({ length: rounds }, () => msOf(cipher) < msOf(other))
+  return wins.filter(Boolean).length > rounds / 2
 }
 
 /**

@@ -1,6 +1,6 @@
 import { createCipheriv, randomBytes } from 'node:crypto'
 import * as assert from 'uvu/assert'
-import { fastAes } from '../../../node/network/host/aes.ts'
+import { fastAes, isFaster } from '../../../node/network/host/aes.ts'
 import { chacha, tagBytes } from '../../../node/network/host/cipher.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -50,5 +50,22 @@ for (const [name, cipher] of [
       assert.throws(() => cipher.open([sealed], opened, { ...secret, ad: random(7) }))
     }
   })
+
+test('the faster cipher is chosen, whenever the machine is slow for a moment', () => {
+  for (let from = 0; from < 16; from++)
+    for (let to = from; to < 16; to++)
+      for (const otherMs of [0.5, 2]) {
+        let [ms, calls] = [0, 0]
+        const taking = (usualMs: number) => ({
+          ...chacha,
+          seal() {
+            ms += calls >= from && calls < to ? 10 * usualMs : usualMs
+            calls++
+          },
+        })
+        const isChosen = isFaster(taking(1), taking(otherMs), () => ms)
+        assert.is(isChosen, otherMs > 1, `slow from call ${from} to ${to}`)
+      }
+})
 
 test.run()
