@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert'
 import { findingsOf } from '../../../node/base/diagnosis/diagnosis.ts'
 import { createPeer, encodeInvite, type Peer, type PeerOptions } from '../../../node/index.ts'
-import { acquainted, addressesOf, codeOf, friendly, meshOf, peerOf } from '../../helper/mesh.ts'
+import { acquainted, addressesOf, codeOf, eventsOf, friendly, meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite, type TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 
@@ -30,8 +30,9 @@ test('a rotation keeps the connections of the kept peers, and locks out the old 
   const join = await addressesOf(a)
   const guest = await peerOf(use, { mesh, join, role: 'guest' })
   await acquainted([a, b, lost, guest])
-  const sinceOf = async () => (await a.friends()).find(({ id }) => id === b.id)?.since
-  const since = await sinceOf()
+  await friendly(a, 3)
+  const events = eventsOf(a)
+  const partingsOf = ({ id }: Peer) => events.filter(({ type, peer }) => type === 'friend-left' && peer === id)
   const ticket = await a.secret.invite()
   assert.equal(await a.secret.status(), { generation: 0 })
 
@@ -43,8 +44,10 @@ test('a rotation keeps the connections of the kept peers, and locks out the old 
     [lost.id]: 'excluded',
   })
   assert.equal([generation, await a.secret.status()], [1, { generation, secret }])
-  assert.ok(Math.abs((await sinceOf()) - since) < 5)
+  assert.ok((await friendIdsOf(a)).includes(b.id), 'the kept peer is connected')
   await isRefused(lost)
+  await until(() => partingsOf(lost).length > 0, 10_000, 'the excluded peer has left')
+  assert.equal(partingsOf(b), [])
   assert.is(await generationOf(lost), 0)
   await isRefused(await peerOf(use, { mesh, join }))
   await isRefused(await peerOf(use, { join: [encodeInvite({ addresses: join, secret: mesh })] }))
