@@ -1,6 +1,8 @@
 #!/usr/bin/env node
 /** Checks the Node version before any import, since an older Node would fail with a syntax error in a dependency. */
+import fs from 'node:fs'
 import module from 'node:module'
+import { tmpdir } from 'node:os'
 import { setFlagsFromString } from 'node:v8'
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
@@ -33,6 +35,20 @@ if (major < 22 || (major === 22 && minor < 18)) {
 async function start(): Promise<void> {
   if (process.argv[2] === 'up') (await import('./young-generation.ts')).holdYoungGeneration()
   // The cache halves the CPU time of a start. It is valid for one set of V8 flags, so `up` has its own.
-  module.enableCompileCache()
+  if (hasRoomForCache()) module.enableCompileCache()
   await (await import('./program.ts')).run(process.argv.slice(2))
+}
+
+/**
+ * The cache takes about 20 MB, often on the disk of the data directory. It must not block publishers there, so it needs
+ * twice the largest default watermark. `limits` is not imported, because it would be loaded without the cache.
+ */
+function hasRoomForCache(): boolean {
+  try {
+    const { bavail, bsize, frsize = bsize } = fs.statfsSync(tmpdir())
+    return bavail * frsize >= 512 * 2 ** 20
+  } catch {
+    // Without a temporary directory, the command only starts more slowly.
+    return false
+  }
 }

@@ -1,15 +1,23 @@
 /** Another program fills a real disk, and takes all space that comes free. */
+import { execFile } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { promisify } from 'node:util'
 import * as assert from 'uvu/assert'
 import { canMount, FillableDisk } from '../../sim/real/chaos/disk.ts'
+import { commandScript } from '../../sim/real/command.ts'
 import { codeOf } from '../helper/mesh.ts'
 import { Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 
 const test = suite('process')
-const name = 'on a full disk, queues are consumed and purged, also after a kill, and sending resumes by itself'
 
-async function story(tools) {
+function diskTest(name, story) {
+  if (canMount()) test(name, story, { deadlineMs: 180_000 })
+  else test.skip(name, 'a small disk cannot be installed: mounting needs Linux and root')
+}
+
+diskTest('on a full disk, queues are consumed and purged, also after a kill, and sending resumes', async (tools) => {
   const here = new Neighbourhood(tools)
   const disk = new FillableDisk(here.folderOf('a'))
   tools.use(() => disk.close())
@@ -39,9 +47,19 @@ async function story(tools) {
   disk.free()
   await until(async () => (await peer.status()).state === 'open')
   for (const queue of Object.keys(engines)) await peer.client.queue(queue).send(0)
-}
+})
 
-if (canMount()) test(name, story, { deadlineMs: 180_000 })
-else test.skip(name, 'a small disk cannot be installed: mounting needs Linux and root')
+diskTest('a command writes its compile cache only to a disk with room to spare', async (tools) => {
+  const disk = new FillableDisk(new Neighbourhood(tools).folderOf('a'))
+  tools.use(() => disk.close())
+  const run = (TMPDIR) => promisify(execFile)(process.execPath, [commandScript, '--version'], { env: { TMPDIR } })
+  await run(disk.folder)
+  assert.equal(readdirSync(disk.folder), [])
+  await run(`${disk.folder}/missing`)
+  assert.equal(readdirSync(disk.folder), [])
+  await promisify(execFile)('mount', ['-o', 'remount,size=1g', disk.folder])
+  await run(disk.folder)
+  assert.equal(readdirSync(disk.folder), ['node-compile-cache'])
+})
 
 test.run()
