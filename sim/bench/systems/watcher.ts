@@ -9,5 +9,6 @@ process.once('disconnect', () => background(browser.close().then(() => process.e
 // Disable animations. They normally load only the viewer's machine, but here the peers run on that machine too.
 const page = await browser.newPage({ reducedMotion: 'reduce' })
 await page.goto(link)
+await page.getByRole('navigation', { name: 'Views' }).getByRole('link', { name: 'peers' }).click()
 await page.getByTestId('peers').waitFor()
 process.send?.('shown')
