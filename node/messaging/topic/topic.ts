@@ -183,10 +183,12 @@ export class PublicTopic<T> implements Topic<T> {
         for (const each of values) {
           let record = this.#outgoing(each)
           if (this.#isGuarded) record = await this.#fitting(record)
-          if (this.#mustWait(bulk)) record = copyOf(record)
-          while (this.#mustWait(bulk)) await this.#room(bulk)
+          if (!this.#offer(bulk, record)) {
+            record = copyOf(record)
+            do await this.#room(bulk)
+            while (!this.#offer(bulk, record))
+          }
           if (bulk.error !== undefined) break
-          this.#add(bulk, record)
           if (++queued % turnRecords > 0) continue
           const pause = this.#parts.breathe()
           if (queued > turnRecords && pause === undefined) continue
@@ -212,10 +214,12 @@ export class PublicTopic<T> implements Topic<T> {
       for await (const each of { [Symbol.asyncIterator]: () => iterator }) {
         let record = this.#outgoing(each)
         if (this.#isGuarded) record = await this.#fitting(record)
-        if (this.#mustWait(bulk)) record = copyOf(record)
-        while (this.#mustWait(bulk)) await this.#room(bulk)
+        if (!this.#offer(bulk, record)) {
+          record = copyOf(record)
+          do await this.#room(bulk)
+          while (!this.#offer(bulk, record))
+        }
         if (bulk.error !== undefined) break
-        this.#add(bulk, record)
       }
     })()
     await Promise.race([adding, bulk.failed])
@@ -303,19 +307,21 @@ export class PublicTopic<T> implements Topic<T> {
     )
   }
 
-  #mustWait({ error, queuedBytes }: Bulk): boolean {
-    return error === undefined && (queuedBytes >= bulkBytes || !this.#parts.publisher().hasRoom)
-  }
-
   /** Resolves when the queue may have space. The caller must check again, because other publishers compete for it. */
   #room(bulk: Bulk): Promise<void> {
     bulk.isFilling = false
     return bulk.queuedBytes >= bulkBytes ? bulk.changes.next() : this.#parts.publisher().room()
   }
 
-  #add(bulk: Bulk, record: RecordInput): void {
-    bulk.queuedBytes += this.#enqueue(record, bulk)
+  /** Adds the record, unless the bulk has failed. Returns false if the caller must wait for room and offer it again. */
+  #offer(bulk: Bulk, record: RecordInput): boolean {
+    if (bulk.error !== undefined) return true
+    const writer = this.#parts.publisher()
+    if (bulk.queuedBytes >= bulkBytes || !writer.hasRoom) return false
+    this.#parts.assertOpen()
+    bulk.queuedBytes += writer.enqueue(record, bulk)
     bulk.queued++
+    return true
   }
 
   #enqueue(record: RecordInput, sink: Sink): number {
