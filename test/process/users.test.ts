@@ -47,9 +47,6 @@ else
         'both peers are ready',
       )
 
-      const warned = peers.map(({ errors }) => /not encrypted.* http:\/\/10\.0\.0\.1:9325/.test(errors))
-      assert.equal(warned, [false, true])
-
       const consume = async (endpoint: string) => {
         const program = join(root, 'test/client/sqs/consumer.ts')
         const { ended, said } = start(tools, client, [program, endpoint], { NODE_EXTRA_CA_CERTS: tls.cert })
@@ -59,6 +56,10 @@ else
       const { output, errors } = await consume('https://10.0.0.1:9324')
       assert.is(JSON.parse(output || '{}').handled?.length, 10, errors)
       assert.match((await consume('http://10.0.0.1:9325')).errors, 'SignatureDoesNotMatch')
+
+      // Warnings follow the greeting, so they are only complete once the peers have served a client.
+      const warned = peers.map(({ errors }) => /not encrypted.* (https?:\S+):/.exec(errors)?.[1])
+      assert.equal(warned, [undefined, 'http://10.0.0.1:9325'])
     },
     { deadlineMs: 180_000 },
   )
