@@ -45,6 +45,7 @@ interface UpOptions extends PlaceOptions {
   announce?: string[]
   carry?: string[]
   keep?: number
+  production?: boolean
   expectPeers?: number
   neverAlone?: boolean
   neverDrop?: boolean
@@ -115,6 +116,12 @@ export function addUp(program: Command): void {
       '--keep <n>',
       'the replication factor: how many peers store each topic, with or without subscribers (default: 3)',
       count,
+    )
+    .addOption(
+      new Option(
+        '--production',
+        'turn on --never-alone and --never-drop, expect three peers unless --expect-peers says otherwise, and refuse to start without a cluster secret or a data directory',
+      ).conflicts('ephemeral'),
     )
     .option(
       '--expect-peers <n>',
@@ -328,6 +335,7 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     carry,
     keep,
     expectPeers,
+    production: options.production,
     neverAlone: options.neverAlone,
     neverDrop: options.neverDrop,
     minFreeBytes: options.minFreeDisk,

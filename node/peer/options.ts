@@ -69,6 +69,11 @@ export interface PeerOptions {
    */
   keep?: number
   /**
+   * If true, turns on `neverAlone` and `neverDrop`, and makes 3 the default of `expectPeers`. The peer then needs
+   * `data` and a cluster secret. Default: false.
+   */
+  production?: boolean
+  /**
    * The number of peers that a new cluster starts with. Creating the cluster's first log waits until this many peers
    * know each other, so that peers that start together cannot form two separate clusters. Default: 1.
    */
@@ -177,11 +182,12 @@ const shape = z.strictObject({
     .int()
     .min(1)
     .max(limits.cardsMax)
-    .default(1)
+    .optional()
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   neverAlone: z.boolean().optional().describe('takes true or false'),
   strict: z.boolean().default(false).describe('takes true or false'),
-  neverDrop: z.boolean().default(false).describe('takes true or false'),
+  production: flag(false),
+  neverDrop: z.boolean().optional().describe('takes true or false'),
   minFreeBytes: z.int().min(0).optional().describe('takes a whole number of bytes'),
   maxMemoryBytes: z.int().min(1).optional().describe('takes a whole number of bytes above 0'),
   carry: list('topics'),
@@ -222,7 +228,26 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   const exposed = listen.find((address) => !isLoopback(address))
   if (exposed !== undefined && joined.mesh === '' && !joined.invitation && !open)
     throw meshOpen(exposed, rest.join.some(decodeInvite))
-  return { ...rest, retention, listen, ...joined, carry: rest.carry.map((name) => parseTopic(name)) }
+  const carry = rest.carry.map((name) => parseTopic(name))
+  return { ...rest, ...safetyOf(rest, joined), retention, listen, ...joined, carry }
+}
+
+type Safety = 'expectPeers' | 'neverAlone' | 'neverDrop'
+
+/** Returns the options whose defaults depend on `production`. Throws `InvalidOption`. */
+function safetyOf(
+  given: Pick<PeerOptions, Safety | 'production' | 'data'>,
+  { mesh, invitation }: Credentials,
+): Pick<CheckedOptions, Safety> {
+  const { production, data, expectPeers, neverDrop = false } = given
+  if (!production) return { expectPeers: expectPeers ?? 1, neverDrop }
+  if (data === null) throw invalidOption('production', 'needs a data directory: set `data`')
+  if (mesh === '' && invitation === undefined)
+    throw invalidOption('production', 'needs a cluster secret: set `mesh`, or join with an invite')
+  for (const option of ['neverAlone', 'neverDrop'] as const)
+    if (given[option] === false)
+      throw invalidOption('production', `turns on \`${option}\`: do not turn that option off`)
+  return { expectPeers: expectPeers ?? 3, neverAlone: true, neverDrop: true }
 }
 
 function meshOpen(address: string, hasInvite: boolean): GrapevineError<'MeshOpen'> {
