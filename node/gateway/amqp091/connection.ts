@@ -343,7 +343,7 @@ export class Connection implements Session, Conversation {
     if (busy.length > 0) await waitAtMost(clock, limits.amqpCloseMs, Promise.all(busy))
     await waitAtMost(clock, limits.amqpCloseMs, this.#release().catch(this.#reporting))
     this.outbox.method(0, 'connection.close-ok')
-    this.#client.end()
+    this.#client.endAfterClient()
   }
 
   async #release(): Promise<void> {

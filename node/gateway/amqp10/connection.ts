@@ -163,7 +163,7 @@ export class Connection implements Conversation {
     this.#state = 'closed'
     await this.#container?.close('abandoned')
     this.#writer.frame(0, 'close', {})
-    this.#parts.client.end()
+    this.#parts.client.endAfterClient()
   }
 
   #fail(error: unknown): void {

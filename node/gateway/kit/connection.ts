@@ -77,6 +77,7 @@ export class ClientConnection implements OpenConnection {
   #soleNamespace = ''
   #login: Login | undefined
   #timer: Timer
+  #hangUp: Timer | undefined
   #lastActivityAt: number
   #lastBeatAt = 0
   #receivedBytes = 0
@@ -269,6 +270,17 @@ export class ClientConnection implements OpenConnection {
     this.outbox.end()
   }
 
+  /**
+   * Sends the reply to a client's goodbye, and gives the client a moment to close the socket first. A client that reads
+   * in a separate thread would take an earlier end for a lost connection.
+   */
+  endAfterClient(): void {
+    if (this.#isEnding) return void this.end()
+    this.linger()
+    this.outbox.finish()
+    this.#hangUp = afterAwake(this.clock, limits.clientCloseMs, () => this.end())
+  }
+
   /** Sends the reason to the client, and closes the connection. */
   force(reason: string): void {
     this.conversation.onForced(reason)
@@ -331,6 +343,7 @@ export class ClientConnection implements OpenConnection {
   #onClosed(): void {
     this.#isEnding = true
     this.#timer.cancel()
+    this.#hangUp?.cancel()
     this.#parts.broker.connections.open.delete(this)
     this.#parts.unnamed.delete(this)
     this.#blocking?.resolve()

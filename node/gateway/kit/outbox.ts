@@ -31,6 +31,7 @@ export class Outbox {
   #writing = 0
   #willSend = false
   #isEnded = false
+  #isStreamLeftOpen = false
   /** True if `isFull` has returned true since the last call of `onRoom`, which means that a consumer may be waiting. */
   #isRoomAwaited = false
 
@@ -106,11 +107,19 @@ export class Outbox {
 
   /** Sends all output, and ends the stream. Later output is dropped. */
   end(): void {
+    if (this.#isEnded && !this.#isStreamLeftOpen) return
+    this.finish()
+    this.#isStreamLeftOpen = false
+    this.#parts.stream.end()
+  }
+
+  /** Like `end`, but leaves the stream open. */
+  finish(): void {
     if (this.#isEnded) return
     this.#endChunk()
     if (this.#chunks.length > 0) this.#parts.stream.write(this.#chunks)
     this.discard()
-    this.#parts.stream.end()
+    this.#isStreamLeftOpen = true
   }
 
   /** Drops all pending and future output. */

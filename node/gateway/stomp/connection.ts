@@ -159,7 +159,9 @@ export class Connection implements Conversation, Output {
     this.isOpen = this.#isExecuting = false
     await jms.settled()
     await waitAtMost(client.clock, limits.amqpCloseMs, jms.close())
-    this.#replies.answer(frame, undefined, () => client.end())
+    this.#replies.answer(frame, undefined, () =>
+      frame.headers.has('receipt') ? client.endAfterClient() : client.end(),
+    )
   }
 
   #fail(error: unknown, frame?: Frame): void {
