@@ -13,7 +13,7 @@ export interface EntryKind {
   /** Whether an entry with this value is a tombstone, which only records that something was removed. */
   isRemoval?(value: string): boolean
   /** Returns the names of the deletion entries that make this entry obsolete, unless they are older than this entry. */
-  deletionsOf?(path: string): string[]
+  deletionsOf?(path: string, value: string): string[]
   /** Whether the entry applies only while the peer that wrote it is present in the cluster. */
   isTemporary?(path: string): boolean
 }
@@ -34,8 +34,8 @@ export class EntryKinds {
     return this.#kindOf(name)?.isRemoval?.(value) ?? false
   }
 
-  deletionsOf({ name }: Entry): string[] {
-    return this.#kindOf(name)?.deletionsOf?.(pathOf(name)) ?? []
+  deletionsOf({ name, value }: Entry): string[] {
+    return this.#kindOf(name)?.deletionsOf?.(pathOf(name), value) ?? []
   }
 
   isTemporary({ name }: Entry): boolean {

@@ -8,6 +8,8 @@ import { SnsError, snsErrorOf } from './error.ts'
 import type { Notification } from './notification.ts'
 import type { Subscription } from './subscription.ts'
 
+/** How long publishes fail if a new subscription's queue is unknown. The queue then counts as deleted. Guess. */
+const queueAwaitedMs = 600_000
 const unknownQueue = { code: 'InternalError', message: 'This peer does not know the queue yet. Try again.' } as const
 
 /**
@@ -24,8 +26,8 @@ export async function fanOut(
   const work = async () => {
     for (const subscription of pending) {
       const fail = (notification: Notification, error: unknown) => {
-        // A queue that was deleted meanwhile has taken its subscription with it.
-        if (isNoQueue(error) && call.broker.queueRegistry.isDeleted(subscription.queue)) return
+        // As at Amazon, the subscription of a deleted queue stays, and its messages are dropped.
+        if (isNoQueue(error) && isQueueGone(call, subscription)) return
         const { code, message } = isNoQueue(error) ? unknownQueue : snsErrorOf(error)
         const sentence = `Queue ${nameOf(subscription.queue)} did not confirm the message, but other queues may have it: ${message}`
         failures.set(notification, new SnsError(code, sentence, error))
@@ -35,6 +37,12 @@ export async function fanOut(
   }
   await Promise.all(Array.from({ length: Math.min(limits.snsFanOutMax, subscriptions.length) }, work))
   return failures
+}
+
+/** The registry forgets old deletions, so only the unknown queue of a new subscription can still be on its way. */
+function isQueueGone({ broker }: Call, { queue, bindings }: Subscription): boolean {
+  const newSince = broker.clock.now() - queueAwaitedMs
+  return broker.queueRegistry.deletedAt(queue) > 0 || bindings.every(({ time }) => time < newSince)
 }
 
 async function deliver(

@@ -40,6 +40,8 @@ export async function subscribe(call: Call): Promise<object> {
     await addSubscription(topic, { queue, endpoint, user: user.name, attributes })
   } else if (!agrees(attributes, { ...subscriptionDefaults, ...known.attributes }))
     throw invalid('Attributes Reason: Subscription already exists with different attributes')
+  else if (known.bindings.length === 1 && !known.label.lasting)
+    await changeSubscription(topic, known, {}, broker.clock.now())
   return { SubscriptionArn: `${topic.arn}:${known?.id ?? idOf(topic, queue)}` }
 }
 

@@ -15,6 +15,8 @@ import type { Topic } from './topic.ts'
 import type { Texts } from './wire.ts'
 
 const storedLabel = z.object({
+  /** Missing in the subscriptions of 0.3.0, which end with their queue. */
+  lasting: z.literal(true).optional(),
   'sns-endpoint': z.string(),
   user: z.string(),
   attributes: z.record(z.string(), z.object({ value: z.string(), changedMs: z.number() })),
@@ -99,11 +101,11 @@ function settingsOf(attributes: Texts, changedMs: number): Label['attributes'] {
   return Object.fromEntries(Object.entries(attributes).map(([name, value]) => [name, { value, changedMs }]))
 }
 
-/** A binding that asks for any of no headers matches no message in the core. */
+/** A binding that asks for any of no headers matches no message in the core. `lasting` must come first. */
 function bind(topic: Topic, { id, queue }: Pick<Subscription, 'id' | 'queue'>, label: Label): Promise<void> {
   return topic.exchanges.linkQueue('bind', queue, topic.exchange, {
     route: id,
     match: 'any',
-    label: JSON.stringify(label),
+    label: JSON.stringify({ lasting: true, ...label }),
   })
 }

@@ -137,10 +137,22 @@ function problemOfBinding(path: string, value: string): string | undefined {
   return value === '' || parseValue(storedBinding, value) !== undefined ? undefined : invalidValue
 }
 
-function deletionsOfBinding(path: string): string[] {
+/**
+ * Whether a binding outlives its queue, as an SNS subscription does. Such a binding matches no message, so it cannot
+ * create the queue again. The mark is in the label, which earlier releases and exported definitions preserve.
+ */
+export function isLasting({ label, match, headers = {} }: TypedBindOptions = {}): boolean {
+  return label?.startsWith('{"lasting":true,') === true && match === 'any' && Object.keys(headers).length === 0
+}
+
+function isLastingValue(value: string): boolean {
+  return value.includes('lasting') && isLasting(parseValue(storedBinding, value))
+}
+
+function deletionsOfBinding(path: string, value: string): string[] {
   const [to, destination = '', source] = path.split('/')
   const ofSource = `${goneExchangeEntries}${source}`
-  if (to === 'queue') return [ofSource, ...deletionsOf(destination)]
+  if (to === 'queue' && !isLastingValue(value)) return [ofSource, ...deletionsOf(destination)]
   return to === 'exchange' ? [ofSource, `${goneExchangeEntries}${destination}`] : [ofSource]
 }
 
@@ -167,6 +179,7 @@ export function isOver({ name, value, time, author }: Entry, existence: Existenc
   const [to, destination, source] = name.slice(bindingEntries.length).split('/') as TopicName[]
   if (value === '' || time <= existence.exchange(source as TopicName)) return true
   if (to === 'peer') return !existence.isHere(author)
+  if (to === 'queue' && isLastingValue(value)) return false
   const gone = to === 'queue' ? existence.queue : existence.exchange
   return time <= gone(destination as TopicName)
 }

@@ -84,14 +84,4 @@ test('a FIFO topic keeps the order, numbers its messages, and answers a duplicat
   assert.match(await refusalOf(at.sns.publish({ TopicArn, Message: 'x', MessageGroupId: 'g' })), /DeduplicationId/)
 })
 
-test('a deleted queue loses its subscription, and a publish does not create it again', async ({ use }) => {
-  const at = await servedBy(use)
-  const TopicArn = await at.topic('orders')
-  await at.subscribe(TopicArn, 'jobs')
-  await at.sqs.deleteQueue({ QueueUrl: `${at.endpoint}/000000000000/jobs` })
-  await at.sns.publish({ TopicArn, Message: 'x' })
-  assert.equal((await at.sns.listSubscriptionsByTopic({ TopicArn })).Subscriptions, [])
-  assert.is((await at.sqs.listQueues({})).QueueUrls, undefined)
-})
-
 test.run()
