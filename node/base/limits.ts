@@ -20,6 +20,7 @@ import { presenceLimits } from './limits/presence.ts'
 import { pulsarLimits } from './limits/pulsar.ts'
 import { queueLimits } from './limits/queue.ts'
 import { relayLimits } from './limits/relay.ts'
+import { retiredLimits } from './limits/retired.ts'
 import { schemaLimits } from './limits/schema.ts'
 import { secretLimits } from './limits/secret.ts'
 import { selectorLimits } from './limits/selector.ts'
@@ -59,4 +60,5 @@ export const limits = {
   ...stompLimits,
   ...subjectLimits,
   ...tenantLimits,
+  ...retiredLimits,
 } as const
