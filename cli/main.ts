@@ -5,6 +5,8 @@ import module from 'node:module'
 import { tmpdir } from 'node:os'
 import { setFlagsFromString } from 'node:v8'
 
+const usualModules = ['assert', 'child_process', 'crypto', 'fs/promises', 'https', 'readline', 'tty', 'zlib']
+
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (major < 22 || (major === 22 && minor < 18)) {
   process.stderr.write(
@@ -12,6 +14,8 @@ if (major < 22 || (major === 22 && minor < 18)) {
   )
   process.exitCode = 1
 } else {
+  // Node's own modules come precompiled only for V8's default flags, so they are loaded before the flags change.
+  for (const name of usualModules) process.getBuiltinModule(name)
   // docs/reference/javascript-api.md explains these flags. They are set first, because the compile cache depends on
   // them. Without the first, a busy peer spends a quarter of its time in full collections. Without the second, every 64
   // MB of buffers cause a full collection, which takes a sixth of the time at 300,000 records per second.
