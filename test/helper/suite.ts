@@ -36,12 +36,14 @@ export interface Suite {
   (name: string, act: (tools: TestTools) => unknown | Promise<unknown>, limits?: TestLimits): void
   /** Leaves a test out, and says why. */
   skip(name: string, reason: string): void
+  /** Declares tests that `npm run test:release` runs, and CI does not: long runs, further seeds and older releases. */
+  readonly release: Suite
   run(): void
 }
 
 /** What a test file leaves for the runner, a JSON line each. */
 export type TestReport =
-  | { type: 'declared' | 'passed' | 'failed'; name: string }
+  | { type: 'declared' | 'elsewhere' | 'passed' | 'failed'; name: string }
   | { type: 'started'; name: string; deadlineMs: number }
   | { type: 'skipped'; name: string; reason: string }
   | { type: 'lingers'; name: string }
@@ -59,6 +61,9 @@ for (const name of ['GRAPEVINE_API', 'GRAPEVINE_DATA']) delete process.env[name]
 /** A simulation replaces the global timers while a deadline runs. */
 const { setTimeout, clearTimeout } = globalThis
 
+/** `short` or `release`, if the runner wants only that part of each file. Without it, all tests run. */
+const wantedPart = process.env.GRAPEVINE_TEST_PART
+
 let unfinished = 0
 let stopWatching: (() => void) | undefined
 
@@ -71,9 +76,32 @@ export function beginFile(path: string): void {
 
 export function suite(room: string): Suite {
   const inner = uvuSuite(room)
+  const release = partOf(inner, room, wantedPart !== 'short')
+  return Object.assign(partOf(inner, room, wantedPart !== 'release'), { release: Object.assign(release, { release }) })
+}
 
+/** Pairs a short size for CI, and the full size for a release, with the suite that declares its test. */
+export function sizes<T>(test: Suite, short: T, full: T): [Suite, T][] {
+  return [
+    [test, short],
+    [test.release, full],
+  ]
+}
+
+/** Like `sizes`, for a list of cases. CI gets the first `count` cases, and a release gets the others. */
+export function shares<T>(test: Suite, cases: readonly T[], count: number): [Suite, T[]][] {
+  return sizes(test, cases.slice(0, count), cases.slice(count))
+}
+
+/** Whether the tests of this suite are part of this run. Ask before a costly preparation. */
+export function isRun(test: Suite): boolean {
+  return wantedPart !== (test === test.release ? 'short' : 'release')
+}
+
+function partOf(inner: ReturnType<typeof uvuSuite>, room: string, isWanted: boolean): Suite {
   const test: Suite = (name, act, { deadlineMs = deadlineMsDefault } = {}) => {
     const full = `${room}: ${name}`
+    if (!isWanted) return report({ type: 'elsewhere', name: full })
     report({ type: 'declared', name: full })
     unfinished++
     inner(name, async () => {
@@ -91,6 +119,7 @@ export function suite(room: string): Suite {
     })
   }
   test.skip = (name, reason) => {
+    if (!isWanted) return
     report({ type: 'skipped', name: `${room}: ${name}`, reason })
     process.stdout.write(`skipped  ${room}: ${name} (${reason})\n`)
   }

@@ -3,8 +3,20 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isRun, type Suite } from '../helper/suite.ts'
 
-export type Release = 'a641435' | '98695bed' | '56184942'
+export const releases = ['a641435', '98695bed', '56184942', 'e58665c8'] as const
+export type Release = (typeof releases)[number]
+
+/** Where the fixtures of a release are, relative to this folder. */
+export const folderOf = (release: Release): string => (release === 'a641435' ? '.' : release)
+
+/** The releases of this run, each with the suite that declares its tests. CI has only the newest release. */
+export function releasesFor(test: Suite): [Suite, Release][] {
+  return releases
+    .map((release): [Suite, Release] => [release === releases.at(-1) ? test : test.release, release])
+    .filter(([part]) => isRun(part))
+}
 
 const root = join(import.meta.dirname, '../..')
 

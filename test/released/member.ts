@@ -1,9 +1,8 @@
 /**
- * A process that publishes, subscribes, and works for a group and a queue until SIGTERM: `node member.ts CHECKOUT OPTIONS`. The peer is that of the
- * checkout. Prints a line of JSON for each step, at once.
+ * A process that publishes, subscribes, and works for a group and a queue until SIGTERM: `node member.ts ENTRY OPTIONS`.
+ * ENTRY is the file that exports `createPeer`. Prints a line of JSON for each step, at once.
  */
 import { writeSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { type LogName, logNames, routeToJobs, useLog } from './member-logs.ts'
@@ -33,9 +32,9 @@ const say = (type: MemberLine['type'], of: MemberLine['of'] = 'topic', value = '
   writeSync(1, `${JSON.stringify({ type, of, value } satisfies MemberLine)}\n`)
 }
 
-const [checkout = '', text = ''] = process.argv.slice(2)
+const [entry = '', text = ''] = process.argv.slice(2)
 const { name, usesLogs, creates, ...options } = JSON.parse(text) as MemberOptions
-const door = pathToFileURL(join(checkout, 'node/index.ts')).href
+const door = pathToFileURL(entry).href
 const { createPeer } = (await import(door)) as typeof import('../../node/index.ts')
 const peer = await createPeer({ ...options, listen: [options.listen], discover: false })
 const topic = peer.topic<string>('readings')

@@ -3,20 +3,17 @@ import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { main } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
-import { releasedCheckout } from './checkout.ts'
+import { folderOf, releasedCheckout, releasesFor } from './checkout.ts'
 import { expected, printedBy, printedByCommands } from './printed.ts'
 
 const test = suite('released program')
 const current = join(import.meta.dirname, '../..')
 const patient = { deadlineMs: 180_000 }
 
-for (const [release, place] of [
-  ['a641435', '.'],
-  ['98695bed', '98695bed'],
-  ['56184942', '56184942'],
-] as const) {
+for (const [part, release] of releasesFor(test)) {
+  const place = folderOf(release)
   const testProgram = (name: string, peer: string, client: string) =>
-    test(
+    part(
       name,
       async ({ dir }) => {
         const args = [join(import.meta.dirname, place, 'program.ts'), peer, client]
@@ -26,7 +23,7 @@ for (const [release, place] of [
     )
   testProgram(`a program for ${release} runs on this version`, current, current)
 
-  test(
+  part(
     `command lines and requests for ${release}`,
     async ({ dir }) => {
       const printed = await printedByCommands(dir(), main, join(import.meta.dirname, place, 'commands.sh'))
@@ -37,7 +34,7 @@ for (const [release, place] of [
 
   const checkout = releasedCheckout(release)
   const [oldClient, oldPeer] = [`a client of ${release} uses a new peer`, `a new client uses a peer of ${release}`]
-  if ('missing' in checkout) for (const name of [oldClient, oldPeer]) test.skip(name, checkout.missing)
+  if ('missing' in checkout) for (const name of [oldClient, oldPeer]) part.skip(name, checkout.missing)
   else {
     testProgram(oldClient, current, checkout.path)
     testProgram(oldPeer, checkout.path, current)

@@ -8,15 +8,16 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { freePort } from '../../sim/bench/systems/daemon.ts'
+import { packaged } from '../helper/package.ts'
 import { linesOf } from '../helper/process.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
-import { releasedCheckout } from './checkout.ts'
+import { releasedCheckout, releasesFor } from './checkout.ts'
 import type { MemberLine, MemberOptions } from './member.ts'
 import { type LogName, logNames } from './member-logs.ts'
 
 const test = suite('released mesh')
-const current = join(import.meta.dirname, '../..')
+const current = packaged('node/index')
 /** The least time between two replacements. On a quiet machine, a new member of a group has its share by then. */
 const betweenMs = 6_000
 /** How much each peer sends between two replacements. */
@@ -28,10 +29,10 @@ class Member {
   readonly #lines: MemberLine[] = []
   readonly #exited: Promise<number | null>
 
-  constructor(checkout: string, options: MemberOptions, file: string) {
+  constructor(entry: string, options: MemberOptions, file: string) {
     this.#file = file
     const out = openSync(file, 'w')
-    const args = [join(import.meta.dirname, 'member.ts'), checkout, JSON.stringify(options)]
+    const args = [join(import.meta.dirname, 'member.ts'), entry, JSON.stringify(options)]
     this.#child = spawn(process.execPath, args, { stdio: ['pipe', out, 'inherit'] })
     closeSync(out)
     this.#exited = new Promise((resolve) => this.#child.once('exit', resolve))
@@ -92,11 +93,11 @@ async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTo
   const folder = dir()
   const addresses = (await Promise.all([0, 1, 2].map(freePort))).map((port) => `/ip4/127.0.0.1/tcp/${port}`)
   const runs = new Map<string, Member[]>()
-  const start = (name: string, at: number, checkout: string): Member => {
+  const start = (name: string, at: number, entry: string): Member => {
     const before = runs.get(name) ?? []
     const creates = usesLogs && at === 0 ? logNames[before.length] : undefined
     const options = { name, data: join(folder, name), listen: addresses[at] ?? '', join: addresses, usesLogs, creates }
-    const member = new Member(checkout, options, join(folder, `${name}.${before.length}`))
+    const member = new Member(entry, options, join(folder, `${name}.${before.length}`))
     runs.set(name, [...before, member])
     use(() => member.kill())
     return member
@@ -143,11 +144,14 @@ function checkLog(runs: Member[], log: LogName): void {
   assert.is(new Set(longest.map((line) => line.split(' ')[1])).size, longest.length, `${log} has no record twice`)
 }
 
-for (const release of ['a641435', '98695bed', '56184942'] as const) {
+for (const [part, release] of releasesFor(test)) {
   const name = `three peers of ${release} are replaced one at a time, and nothing is lost or done twice`
   const checkout = releasedCheckout(release)
-  if ('missing' in checkout) test.skip(name, checkout.missing)
-  else test(name, (tools) => upgrade(checkout.path, release !== 'a641435', tools), { deadlineMs: 300_000 })
+  if ('missing' in checkout) part.skip(name, checkout.missing)
+  else
+    part(name, (tools) => upgrade(join(checkout.path, 'node/index.ts'), release !== 'a641435', tools), {
+      deadlineMs: 300_000,
+    })
 }
 
 test.run()
