@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { stretched } from '../sim/real/chaos/until.ts'
 import type { TestReport } from './helper/suite.ts'
-import { saveDurations, select } from './tiers.ts'
+import { isSplit, type Part, saveDurations, select } from './tiers.ts'
 
 interface Outcome {
   name: string
@@ -80,7 +80,7 @@ function check(name: string, script: string, args: string[]): Job {
 async function testFiles(paths: string[]): Promise<void> {
   const report = join(reports, paths[0].replaceAll('/', '-'))
   const sharing = paths.length > 1 ? [join(import.meta.dirname, 'helper/share.ts')] : []
-  const exit = await node([...flags, ...sharing, ...paths], report)
+  const exit = await node([...flags, ...sharing, ...paths], report, selection.parts.get(paths[0]))
   const parts = [{ atMs: 0, lines: [] as TestReport[] }]
   for (const line of linesOf(report))
     if (line.type === 'file' && line.name !== paths[0]) parts.push({ atMs: line.atMs, lines: [] })
@@ -107,6 +107,8 @@ function judge(path: string, { code, output, ms }: Exit, lines: TestReport[]): O
   if (idle.length > 0) failures.push(`${path}: ${idle.length} of its tests never started (is .run() called?)`)
   if (new Set(declared).size < declared.length) failures.push(`${path}: two tests have one name`)
   if (declared.length + named('skipped').length === 0) failures.push(`${path}: declares no test`)
+  if (named('elsewhere').length > 0 && !isSplit(path))
+    failures.push(`${path}: has tests for a release, so list it twice in test/tiers.json`)
   if (named('lingers').length > 0) failures.push(`${path}: left something running after its last test`)
   for (const line of lines)
     if (line.type === 'skipped' && !expectedSkips.test(line.reason))
@@ -127,12 +129,12 @@ function linesOf(report: string): TestReport[] {
 }
 
 /** Runs this very Node. */
-function node(args: string[], report?: string): Promise<Exit> {
+function node(args: string[], report?: string, part?: Part): Promise<Exit> {
   const start = performance.now()
   return new Promise((resolve) => {
     const child = spawn(process.execPath, args, {
       cwd: root,
-      env: { ...process.env, ...(report && { GRAPEVINE_TEST_REPORT: report }) },
+      env: { ...process.env, ...(report && { GRAPEVINE_TEST_REPORT: report, GRAPEVINE_TEST_PART: part }) },
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: true,
     })
@@ -223,14 +225,19 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const)
 process.env.GRAPEVINE_TEST_SHARED = reports
 
 const args = process.argv.slice(2)
-const { files, alone, batches, hasChecks } = select(
+const selection = select(
   root,
   args.filter((arg) => arg !== '--save'),
 )
+const { files, alone, batches, hasChecks } = selection
 await bundlePackage(files)
 for (const path of alone) await testFiles([path])
 await fillProcessors([...(hasChecks ? checks : []), ...batches.map((paths) => () => testFiles(paths))])
-if (args.includes('--save')) saveDurations(ended.filter(({ name, passed }) => files.includes(name) && passed > 0))
+if (args.includes('--save'))
+  saveDurations(
+    ended.filter(({ name, passed }) => files.includes(name) && passed > 0),
+    selection.parts,
+  )
 
 const failures = ended.flatMap((outcome) => outcome.failures)
 const passed = ended.reduce((sum, outcome) => sum + outcome.passed, 0)

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { Neighbourhood, type PeerProcess } from '../helper/process.ts'
-import type { Suite, TestTools } from '../helper/suite.ts'
+import { type Suite, sizes, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { Line } from './line.ts'
 
@@ -51,7 +51,6 @@ const collecting = ['--expose-gc', '--import', 'data:text/javascript,process.on(
 
 export function acceptProtocol(test: Suite, adapter: Adapter): void {
   const { effort = 1 } = adapter
-  const [kills, visits] = [10 * effort, 10_000 * effort]
   const start = async (tools: TestTools) => {
     const here = new Neighbourhood(tools)
     const up = () => here.up('peer', ['--no-discovery', ...adapter.up], { node: collecting })
@@ -129,61 +128,62 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
     patient,
   )
 
-  test(
-    `${adapter.name}: when the peer is killed ${kills} times, each accepted message is handled, and twice only what was in flight`,
-    async (tools) => {
-      const { up, peer, connect, lineTo } = await start(tools)
-      const line = await lineTo()
-      const queues = await connect()
-      const visibilityMs = 5_000
-      await queues.createQueue('jobs', { visibilityMs })
-      const accepted = new Set<string>()
-      const handled = new Map<string, number>()
-      /** Handled, and the peer did not confirm that in time. */
-      const unsure = new Set<string>()
-      let [isSending, isReceiving, last] = [true, true, 0]
-      const send = async (client: Client) => {
-        while (isSending) {
-          const body = `${last++}`
-          await client.send('jobs', body).then(
-            () => accepted.add(body),
-            () => sleep(100),
-          )
-          await sleep(10)
+  for (const [part, kills] of sizes(test, 1, 10 * effort))
+    part(
+      `${adapter.name}: when the peer is killed (kills: ${kills}), each accepted message is handled, and twice only what was in flight`,
+      async (tools) => {
+        const { up, peer, connect, lineTo } = await start(tools)
+        const line = await lineTo()
+        const queues = await connect()
+        const visibilityMs = 5_000
+        await queues.createQueue('jobs', { visibilityMs })
+        const accepted = new Set<string>()
+        const handled = new Map<string, number>()
+        /** Handled, and the peer did not confirm that in time. */
+        const unsure = new Set<string>()
+        let [isSending, isReceiving, last] = [true, true, 0]
+        const send = async (client: Client) => {
+          while (isSending) {
+            const body = `${last++}`
+            await client.send('jobs', body).then(
+              () => accepted.add(body),
+              () => sleep(100),
+            )
+            await sleep(10)
+          }
         }
-      }
-      const receive = async (client: Client) => {
-        while (isReceiving) {
-          const message = await client.receive('jobs', 1_000).catch(() => sleep(100, undefined))
-          if (message === undefined) continue
-          handled.set(message.body, (handled.get(message.body) ?? 0) + 1)
-          const begun = performance.now()
-          await message.acknowledge().catch(() => unsure.add(message.body))
-          if (performance.now() - begun > visibilityMs / 2) unsure.add(message.body)
+        const receive = async (client: Client) => {
+          while (isReceiving) {
+            const message = await client.receive('jobs', 1_000).catch(() => sleep(100, undefined))
+            if (message === undefined) continue
+            handled.set(message.body, (handled.get(message.body) ?? 0) + 1)
+            const begun = performance.now()
+            await message.acknowledge().catch(() => unsure.add(message.body))
+            if (performance.now() - begun > visibilityMs / 2) unsure.add(message.body)
+          }
         }
-      }
-      const clients = await Promise.all(Array.from({ length: 6 }, () => connect(line)))
-      const senders = clients.slice(0, 2).map(send)
-      const receivers = clients.slice(2).map(receive)
-      let running = peer
-      for (let kill = 0; kill < kills; kill++) {
-        const before = accepted.size
-        await until(() => accepted.size > before + 20, 60_000, 'messages flow')
-        await running.kill()
-        running = await up()
-        line.target = adapter.addressOf(running)
-      }
-      isSending = false
-      await Promise.all(senders)
-      const missing = () => [...accepted].filter((body) => !handled.has(body))
-      await until(() => missing().length === 0, 60_000, 'all are handled').catch(() => assert.equal(missing(), []))
-      isReceiving = false
-      await Promise.all(receivers)
-      const twice = [...handled].filter(([body, times]) => times > 1 && !unsure.has(body))
-      assert.equal(twice, [], 'handled twice, and acknowledged the first time')
-    },
-    patient,
-  )
+        const clients = await Promise.all(Array.from({ length: 6 }, () => connect(line)))
+        const senders = clients.slice(0, 2).map(send)
+        const receivers = clients.slice(2).map(receive)
+        let running = peer
+        for (let kill = 0; kill < kills; kill++) {
+          const before = accepted.size
+          await until(() => accepted.size > before + 20, 60_000, 'messages flow')
+          await running.kill()
+          running = await up()
+          line.target = adapter.addressOf(running)
+        }
+        isSending = false
+        await Promise.all(senders)
+        const missing = () => [...accepted].filter((body) => !handled.has(body))
+        await until(() => missing().length === 0, 60_000, 'all are handled').catch(() => assert.equal(missing(), []))
+        isReceiving = false
+        await Promise.all(receivers)
+        const twice = [...handled].filter(([body, times]) => times > 1 && !unsure.has(body))
+        assert.equal(twice, [], 'handled twice, and acknowledged the first time')
+      },
+      patient,
+    )
 
   test(
     `${adapter.name}: clients that do not read delay nobody else, and the peer keeps little for them`,
@@ -218,34 +218,35 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
     patient,
   )
 
-  test(
-    `${adapter.name}: ${visits} connections that were opened and closed leave nothing behind`,
-    async (tools) => {
-      const { peer, connect } = await start(tools)
-      const address = adapter.addressOf(peer)
-      await (await connect()).createQueue('jobs', { visibilityMs: 60_000 })
-      const visit = async (count: number) => {
-        let left = count
-        const visitor = async () => {
-          while (left-- > 0) await adapter.visit(address, peer)
+  for (const [part, visits] of sizes(test, 200, 10_000 * effort))
+    part(
+      `${adapter.name}: ${visits} connections that were opened and closed leave nothing behind`,
+      async (tools) => {
+        const { peer, connect } = await start(tools)
+        const address = adapter.addressOf(peer)
+        await (await connect()).createQueue('jobs', { visibilityMs: 60_000 })
+        const visit = async (count: number) => {
+          let left = count
+          const visitor = async () => {
+            while (left-- > 0) await adapter.visit(address, peer)
+          }
+          await Promise.all(Array.from({ length: 20 }, visitor))
         }
-        await Promise.all(Array.from({ length: 20 }, visitor))
-      }
-      await visit(visits / 5)
-      await sleep(1_000)
-      const before = await memoryOf(peer)
-      await visit((visits * 4) / 5)
-      // Fails if a connection leaves 1 KB.
-      const isClean = async () => {
-        const { files, usedBytes } = await memoryOf(peer)
-        return files <= before.files + 2 && usedBytes < before.usedBytes + visits * 800
-      }
-      await until(isClean, 20_000, 'sockets and memory are free again')
-      for (const { connections, clients } of (await peer.status()).serves ?? [])
-        assert.ok(connections <= 2 && clients.length <= 3, `${connections} connections, ${clients.length} clients`)
-    },
-    patient,
-  )
+        await visit(visits / 5)
+        await sleep(1_000)
+        const before = await memoryOf(peer)
+        await visit((visits * 4) / 5)
+        // Fails if a connection leaves 1 KB. The noise of the heap hides that in a short run, which counts only sockets.
+        const isClean = async () => {
+          const { files, usedBytes } = await memoryOf(peer)
+          return files <= before.files + 2 && (part === test || usedBytes < before.usedBytes + visits * 800)
+        }
+        await until(isClean, 20_000, 'sockets and memory are free again')
+        for (const { connections, clients } of (await peer.status()).serves ?? [])
+          assert.ok(connections <= 2 && clients.length <= 3, `${connections} connections, ${clients.length} clients`)
+      },
+      patient,
+    )
 }
 
 async function received(client: Client, queue: string): Promise<Received> {

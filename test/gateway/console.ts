@@ -9,10 +9,11 @@ import { type Suite, suite, type TestTools } from '../helper/suite.ts'
 /** A suite whose tests are skipped if Chromium is not installed. */
 export function browserSuite(title: string): Suite {
   const all = suite(title)
-  return Object.assign((name: string, act: (tools: TestTools) => unknown) => {
-    if (executablePath === undefined) all.skip(name, 'chromium is not installed')
-    else all(name, act, { deadlineMs: 180_000 })
-  }, all)
+  const inBrowser = (part: Suite) => (name: string, act: (tools: TestTools) => unknown) => {
+    if (executablePath === undefined) part.skip(name, 'chromium is not installed')
+    else part(name, act, { deadlineMs: 180_000 })
+  }
+  return Object.assign(inBrowser(all), all, { release: inBrowser(all.release) })
 }
 
 export const wide = { width: 1_280, height: 900 }

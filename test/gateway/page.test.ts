@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import type { Peer } from '../../node/base/types.ts'
 import { barriers } from '../helper/browser.ts'
+import { sizes } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { temporaryOf } from '../messaging/queue/temporary-queues.ts'
 import { browserSuite, button, looks, markup, open, phone, said, wide } from './console.ts'
@@ -18,62 +19,65 @@ async function withDeadLetter(peer: Peer, name: string): Promise<void> {
   await until(async () => (await queue.stats()).dead === 1, 20_000, 'a dead letter')
 }
 
-for (const look of looks)
-  test(`a queue is created, filled, looked through, moved and purged: ${look.colorScheme}, ${look.viewport.width} wide`, async (tools) => {
-    const { peers, page, wrong, go } = await open(tools, look)
-    await page.getByRole('link', { name: 'queues', exact: true }).click()
-    await button(page, 'New queue…').click()
-    await page.getByLabel('Name').fill('jobs')
-    assert.equal(await barriers(page), [])
-    await button(page, 'Create').click()
-    await page.getByRole('heading', { name: 'jobs', exact: true }).waitFor()
+for (const [part, look] of sizes(test, ...looks))
+  part(
+    `a queue is created, filled, looked through, moved and purged: ${look.colorScheme}, ${look.viewport.width} wide`,
+    async (tools) => {
+      const { peers, page, wrong, go } = await open(tools, look)
+      await page.getByRole('link', { name: 'queues', exact: true }).click()
+      await button(page, 'New queue…').click()
+      await page.getByLabel('Name').fill('jobs')
+      assert.equal(await barriers(page), [])
+      await button(page, 'Create').click()
+      await page.getByRole('heading', { name: 'jobs', exact: true }).waitFor()
 
-    await page.getByText('Send a message').click()
-    const send = async (value: string, delay = '0') => {
-      await page.getByLabel('Value', { exact: true }).fill(value)
-      await page.getByLabel('Headers').fill(`note=${markup}`)
-      await page.getByLabel('Delay').fill(delay)
-      await button(page, 'Send').click()
-      await page.getByRole('cell', { name: value }).waitFor()
-    }
-    await send('{"job":1}')
-    await send(markup)
-    await send('{"job":"later"}', '600')
-    await page.getByRole('cell', { name: /delayed until/ }).waitFor()
-    await button(page, /^Record 1/).click()
-    assert.is(await page.locator('pre').textContent(), markup)
-    await page.getByRole('definition').filter({ hasText: markup }).waitFor()
+      await page.getByText('Send a message').click()
+      const send = async (value: string, delay = '0') => {
+        await page.getByLabel('Value', { exact: true }).fill(value)
+        await page.getByLabel('Headers').fill(`note=${markup}`)
+        await page.getByLabel('Delay').fill(delay)
+        await button(page, 'Send').click()
+        await page.getByRole('cell', { name: value }).waitFor()
+      }
+      await send('{"job":1}')
+      await send(markup)
+      await send('{"job":"later"}', '600')
+      await page.getByRole('cell', { name: /delayed until/ }).waitFor()
+      await button(page, /^Record 1/).click()
+      assert.is(await page.locator('pre').textContent(), markup)
+      await page.getByRole('definition').filter({ hasText: markup }).waitFor()
 
-    await button(page, 'Move…').click()
-    await page.getByLabel('Destination queue').fill('others')
-    await button(page, 'Move 2 messages').click()
-    await said(page, '2 messages moved to others.')
-    const others = (peers[1] as Peer).queue('others', { codec: 'text' })
-    const moved = new Map<string, string | undefined>()
-    const receive = async () => {
-      for (const { value, headers } of await others.receive({ max: 2, waitMs: 1_000 })) moved.set(value, headers.note)
-      return moved.size === 2
-    }
-    await until(receive, 20_000, 'both are received')
-    assert.equal([moved.get('{"job":1}'), moved.get(markup)], [markup, markup])
+      await button(page, 'Move…').click()
+      await page.getByLabel('Destination queue').fill('others')
+      await button(page, 'Move 2 messages').click()
+      await said(page, '2 messages moved to others.')
+      const others = (peers[1] as Peer).queue('others', { codec: 'text' })
+      const moved = new Map<string, string | undefined>()
+      const receive = async () => {
+        for (const { value, headers } of await others.receive({ max: 2, waitMs: 1_000 })) moved.set(value, headers.note)
+        return moved.size === 2
+      }
+      await until(receive, 20_000, 'both are received')
+      assert.equal([moved.get('{"job":1}'), moved.get(markup)], [markup, markup])
 
-    await button(page, 'Purge…').click()
-    await button(page, 'Remove 1 message').click()
-    await said(page, '1 message removed from jobs.')
-    await page.getByText('The queue is empty.').waitFor()
+      await button(page, 'Purge…').click()
+      await button(page, 'Remove 1 message').click()
+      await said(page, '1 message removed from jobs.')
+      await page.getByText('The queue is empty.').waitFor()
 
-    await withDeadLetter(peers[0] as Peer, 'mail')
-    await go('queues/mail/dead')
-    await button(page, 'Redrive…').click()
-    await button(page, 'Redrive 1 dead letter').click()
-    await said(page, '1 dead letter redriven to mail.')
-    const [again] = (await peers[0]?.queue<string>('mail').receive({ waitMs: 20_000 })) ?? []
-    assert.is(again?.value, 'refused')
-    assert.equal(wrong, [])
-  })
+      await withDeadLetter(peers[0] as Peer, 'mail')
+      await go('queues/mail/dead')
+      await button(page, 'Redrive…').click()
+      await button(page, 'Redrive 1 dead letter').click()
+      await said(page, '1 dead letter redriven to mail.')
+      const [again] = (await peers[0]?.queue<string>('mail').receive({ waitMs: 20_000 })) ?? []
+      assert.is(again?.value, 'refused')
+      assert.equal(wrong, [])
+    },
+  )
 
-for (const look of looks)
-  test(`programs that use a protocol are shown: ${look.colorScheme}, ${look.viewport.width} wide`, async (tools) => {
+for (const [part, look] of sizes(test, ...looks))
+  part(`programs that use a protocol are shown: ${look.colorScheme}, ${look.viewport.width} wide`, async (tools) => {
     const { peers, page, wrong, go } = await open(tools, look)
     await go('clients')
     await page.getByText('This peer serves no protocol').waitFor()
@@ -88,42 +92,45 @@ for (const look of looks)
     assert.equal(wrong, [])
   })
 
-for (const look of looks)
-  test(`exchanges are drawn with what is bound to them: ${look.colorScheme}, ${look.viewport.width} wide`, async (tools) => {
-    const { peers, page, wrong, go } = await open(tools, look)
-    const [here] = peers as [Peer]
-    await go('exchanges')
-    await page.getByText('There are no exchanges yet.').waitFor()
-    const orders = await here.exchange('orders', { type: 'topic', alternate: 'strays' })
-    const audit = await here.exchange('audit', { type: 'fanout' })
-    await here.exchange('strays', { type: 'fanout' })
-    await here.queue('eu').bind('orders', { route: 'eu.*' })
-    await audit.bind('orders', { route: '#' })
-    await here.queue('log').bind('audit')
-    const temporary = await temporaryOf(here)?.declare(undefined)
-    await temporary?.bind('audit')
-    await page.getByRole('row').filter({ hasText: 'eu.*' }).getByRole('link', { name: 'eu', exact: true }).waitFor()
+for (const [part, look] of sizes(test, ...looks))
+  part(
+    `exchanges are drawn with what is bound to them: ${look.colorScheme}, ${look.viewport.width} wide`,
+    async (tools) => {
+      const { peers, page, wrong, go } = await open(tools, look)
+      const [here] = peers as [Peer]
+      await go('exchanges')
+      await page.getByText('There are no exchanges yet.').waitFor()
+      const orders = await here.exchange('orders', { type: 'topic', alternate: 'strays' })
+      const audit = await here.exchange('audit', { type: 'fanout' })
+      await here.exchange('strays', { type: 'fanout' })
+      await here.queue('eu').bind('orders', { route: 'eu.*' })
+      await audit.bind('orders', { route: '#' })
+      await here.queue('log').bind('audit')
+      const temporary = await temporaryOf(here)?.declare(undefined)
+      await temporary?.bind('audit')
+      await page.getByRole('row').filter({ hasText: 'eu.*' }).getByRole('link', { name: 'eu', exact: true }).waitFor()
 
-    const drawing = page.getByRole('region', { name: 'Drawing' })
-    await drawing
-      .getByRole('listitem')
-      .filter({ hasText: 'temporary queues of' })
-      .getByRole('link', { name: here.id.slice(-6) })
-      .waitFor()
-    const lines = drawing.locator('svg path')
-    await until(async () => (await lines.count()) === 5, 10_000, 'a line for each binding, and for all else')
-    assert.equal(await barriers(page), [])
-    const [scrolled, visible] = await page.evaluate(() => [document.body.scrollWidth, innerWidth])
-    assert.ok(Number(scrolled) <= Number(visible), 'nothing is cut off at the side')
+      const drawing = page.getByRole('region', { name: 'Drawing' })
+      await drawing
+        .getByRole('listitem')
+        .filter({ hasText: 'temporary queues of' })
+        .getByRole('link', { name: here.id.slice(-6) })
+        .waitFor()
+      const lines = drawing.locator('svg path')
+      await until(async () => (await lines.count()) === 5, 10_000, 'a line for each binding, and for all else')
+      assert.equal(await barriers(page), [])
+      const [scrolled, visible] = await page.evaluate(() => [document.body.scrollWidth, innerWidth])
+      assert.ok(Number(scrolled) <= Number(visible), 'nothing is cut off at the side')
 
-    await drawing.getByRole('link', { name: 'audit' }).click()
-    await page.getByRole('heading', { name: 'audit', exact: true }).waitFor()
-    await until(async () => (await lines.count()) === 2, 10_000, 'its own bindings')
-    await drawing.getByRole('link', { name: 'log' }).click()
-    await page.getByRole('heading', { name: 'log', exact: true }).waitFor()
-    await orders.delete()
-    assert.equal(wrong, [])
-  })
+      await drawing.getByRole('link', { name: 'audit' }).click()
+      await page.getByRole('heading', { name: 'audit', exact: true }).waitFor()
+      await until(async () => (await lines.count()) === 2, 10_000, 'its own bindings')
+      await drawing.getByRole('link', { name: 'log' }).click()
+      await page.getByRole('heading', { name: 'log', exact: true }).waitFor()
+      await orders.delete()
+      assert.equal(wrong, [])
+    },
+  )
 
 test('a topic is published to, searched and gone through from its end', async (tools) => {
   const { peers, page, wrong, go } = await open(tools)

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert'
 import { Host } from '../../sim/real/hosts/host.ts'
 import { whyNoRouters, withNft } from '../../sim/real/hosts/internet.ts'
 import { overTls } from '../client/kafka/cluster.ts'
-import { suite } from '../helper/suite.ts'
+import { sizes, suite } from '../helper/suite.ts'
 import { Networks } from './network.ts'
 import { TrafficLedger } from './queue-traffic.ts'
 import { addresses, reach } from './three-hosts.ts'
@@ -14,7 +14,7 @@ import { addresses, reach } from './three-hosts.ts'
 const test = suite('process')
 const name = 'quorum and FIFO queues lose nothing and keep their order on three hosts that fail in turn'
 const reason = whyNoRouters()
-const turns = process.env.GRAPEVINE_SOAK ? 60 : 6
+const turnsMax = process.env.GRAPEVINE_SOAK ? 60 : 6
 
 /** Each takes the host, its network, the length of an outage, and another host. */
 const faults = {
@@ -39,7 +39,7 @@ const faults = {
   },
 }
 
-async function run(tools): Promise<void> {
+async function run(tools, turns: number): Promise<void> {
   const networks = await Networks.on(tools, ['lan', 'office'])
   const users = join(tools.dir(), 'users')
   writeFileSync(users, 'shop:password\n', { mode: 0o600 })
@@ -92,7 +92,8 @@ async function run(tools): Promise<void> {
   assert.equal(ledger.wrong, [])
 }
 
-if (reason !== undefined) test.skip(name, reason)
-else test(name, run, { deadlineMs: 60_000 * turns })
+for (const [part, turns] of sizes(test, 1, turnsMax))
+  if (reason !== undefined) part.skip(name, reason)
+  else part(`${name} (faults: ${turns})`, (tools) => run(tools, turns), { deadlineMs: 60_000 * turnsMax })
 
 test.run()

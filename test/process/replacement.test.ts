@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { linesOf, Neighbourhood, ok } from '../helper/process.ts'
-import { suite } from '../helper/suite.ts'
+import { sizes, suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 
 const test = suite('process')
@@ -27,85 +27,98 @@ function counter(peersOf, confirmed, signal) {
   })()
 }
 
-test(
-  'nothing confirmed is lost while all machines are replaced, and the mesh grows to five and shrinks to one',
-  async (tools) => {
-    const here = new Neighbourhood(tools)
-    const up = (name) => here.up(name, ['--name', name, '--expect-peers', '3'])
-    let peers = await Promise.all(['old-1', 'old-2', 'old-3'].map(up))
-    await Promise.all(peers.map((peer) => ok(peer.run(['log', 'create', 'counter']))))
-    const confirmed = { log: [], news: [], jobs: [] }
-    const over = new AbortController()
-    tools.use(() => over.abort())
-    const load = [0, 1].map((at) => counter(() => (at === 0 ? peers : peers.toReversed()), confirmed, over.signal))
-    const goesOn = async () => {
-      const before = confirmed.jobs.length
-      await until(() => confirmed.jobs.length >= before + 10, 60_000, 'the counter goes on')
-    }
-    const add = async (name) => {
-      const peer = await up(name)
-      await until(async () => (await peer.status()).friends >= peers.length, 60_000, `${name} has joined`)
-      peers = [...peers, peer]
-      await goesOn()
-    }
-    const remove = async (how) => {
-      const [leaving, next] = peers
-      if (how === 'kill') await leaving.kill()
-      if (how === 'stop') assert.is(await leaving.stop(), 0)
-      if (how !== 'run' && how !== 'itself')
-        await until(async () => (await next.status()).friends < peers.length - 1, 60_000)
-      await ok((how === 'itself' ? leaving : next).run(['peers', 'remove', leaving.name]))
-      if (how !== 'kill') assert.is((await leaving.ended).code, 0)
-      peers = peers.slice(1)
-      await goesOn()
-    }
+const short = {
+  story: 'a machine is replaced, and the mesh',
+  replaced: ['run'],
+  added: [],
+  removed: ['stop', 'itself'],
+}
+const full = {
+  story: 'all machines are replaced, and the mesh grows to five and',
+  replaced: ['run', 'stop', 'kill'],
+  added: ['new-4', 'new-5'],
+  removed: ['run', 'itself', 'run', 'run'],
+}
 
-    await goesOn()
-    for (const [at, how] of ['run', 'stop', 'kill'].entries()) {
-      await add(`new-${at + 1}`)
-      await remove(how)
-    }
-    await add('new-4')
-    await add('new-5')
-    for (const how of ['run', 'itself', 'run', 'run']) await remove(how)
-    over.abort()
-    await Promise.all(load)
-
-    const [last] = peers
-    const { value: count } = await last.client.log('counter').latest('n', { linearizable: true })
-    const read = await ok(last.run(['log', 'read', 'counter', '--from', 'earliest', '--count', `${count}`]))
-    const values = linesOf(read.stdout).map(Number)
-    assert.equal(
-      values,
-      Array.from({ length: count }, (_, at) => at + 1),
-    )
-    assert.equal(
-      confirmed.log.filter(([offset, value]) => values[offset] !== value),
-      [],
-    )
-    for (const [name, records] of [
-      ['news', last.client.topic('news').subscribe({ from: 'earliest' })],
-      ['jobs', last.client.queue('jobs').consume({ concurrency: 50 })],
-    ]) {
-      const missing = new Set(confirmed[name])
-      for await (const record of records) {
-        await record.ack()
-        if (missing.delete(record.value) && missing.size === 0) break
+for (const [part, { story, replaced, added, removed }] of sizes(test, short, full))
+  part(
+    `nothing confirmed is lost while ${story} shrinks to one`,
+    async (tools) => {
+      const here = new Neighbourhood(tools)
+      const up = (name) => here.up(name, ['--name', name, '--expect-peers', '3'])
+      let peers = await Promise.all(['old-1', 'old-2', 'old-3'].map(up))
+      await Promise.all(peers.map((peer) => ok(peer.run(['log', 'create', 'counter']))))
+      const confirmed = { log: [], news: [], jobs: [] }
+      const over = new AbortController()
+      tools.use(() => over.abort())
+      const load = [0, 1].map((at) => counter(() => (at === 0 ? peers : peers.toReversed()), confirmed, over.signal))
+      const goesOn = async () => {
+        const before = confirmed.jobs.length
+        await until(() => confirmed.jobs.length >= before + 10, 60_000, 'the counter goes on')
       }
-    }
-    assert.match(
-      (await ok(last.run(['peers']))).stdout.toString(),
-      /^PEER.*\nnew-5 \(\w{6}\) +running +disk +jobs, news.* counter +yes\n$/,
-    )
-    await ok(last.run(['doctor']))
-    const again = await here.run(['up', '--data', here.folderOf('old-1')])
-    assert.equal([again.code, /was removed from its cluster/.test(again.stderr)], [2, true])
-    console.log(
-      `confirmed: ${confirmed.log.length} appends, ${confirmed.news.length} publishes, ${confirmed.jobs.length} jobs`,
-    )
-  },
-  { deadlineMs: 280_000 },
-)
+      const add = async (name) => {
+        const peer = await up(name)
+        await until(async () => (await peer.status()).friends >= peers.length, 60_000, `${name} has joined`)
+        peers = [...peers, peer]
+        await goesOn()
+      }
+      const remove = async (how) => {
+        const [leaving, next] = peers
+        if (how === 'kill') await leaving.kill()
+        if (how === 'stop') assert.is(await leaving.stop(), 0)
+        if (how !== 'run' && how !== 'itself')
+          await until(async () => (await next.status()).friends < peers.length - 1, 60_000)
+        await ok((how === 'itself' ? leaving : next).run(['peers', 'remove', leaving.name]))
+        if (how !== 'kill') assert.is((await leaving.ended).code, 0)
+        peers = peers.slice(1)
+        await goesOn()
+      }
+
+      await goesOn()
+      for (const [at, how] of replaced.entries()) {
+        await add(`new-${at + 1}`)
+        await remove(how)
+      }
+      for (const name of added) await add(name)
+      for (const how of removed) await remove(how)
+      over.abort()
+      await Promise.all(load)
+
+      const [last] = peers
+      const { value: count } = await last.client.log('counter').latest('n', { linearizable: true })
+      const read = await ok(last.run(['log', 'read', 'counter', '--from', 'earliest', '--count', `${count}`]))
+      const values = linesOf(read.stdout).map(Number)
+      assert.equal(
+        values,
+        Array.from({ length: count }, (_, at) => at + 1),
+      )
+      assert.equal(
+        confirmed.log.filter(([offset, value]) => values[offset] !== value),
+        [],
+      )
+      for (const [name, records] of [
+        ['news', last.client.topic('news').subscribe({ from: 'earliest' })],
+        ['jobs', last.client.queue('jobs').consume({ concurrency: 50 })],
+      ]) {
+        const missing = new Set(confirmed[name])
+        for await (const record of records) {
+          await record.ack()
+          if (missing.delete(record.value) && missing.size === 0) break
+        }
+      }
+      assert.match(
+        (await ok(last.run(['peers']))).stdout.toString(),
+        new RegExp(String.raw`^PEER.*\n${last.name} \(\w{6}\) +running +disk +jobs, news.* counter +yes\n$`),
+      )
+      await ok(last.run(['doctor']))
+      const again = await here.run(['up', '--data', here.folderOf('old-1')])
+      assert.equal([again.code, /was removed from its cluster/.test(again.stderr)], [2, true])
+      console.log(
+        `confirmed: ${confirmed.log.length} appends, ${confirmed.news.length} publishes, ${confirmed.jobs.length} jobs`,
+      )
+    },
+    { deadlineMs: 280_000 },
+  )
 
 test(
   'doctor fails as soon as a voter is away, and log recover goes on when most are gone',

@@ -1,8 +1,8 @@
 /** A peer in a process of its own, for `room.test.ts`. It calls the `commands` that its parent names. */
 import { randomBytes } from 'node:crypto'
-import { limits } from '../../node/base/limits.ts'
-import { createPeer } from '../../node/index.ts'
+import { packaged } from '../helper/package.ts'
 
+const { createPeer, limits }: typeof import('../../node/index.ts') = await import(packaged('node/index'))
 const { options, bounds, aheadMs } = JSON.parse(process.argv[2] ?? '{}')
 Object.assign(limits, bounds)
 const { now } = Date

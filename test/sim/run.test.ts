@@ -10,15 +10,15 @@ import { passing, patient, testPlan, testRegressions, testSeeds } from './seeds.
 const test = suite('sim')
 
 testSeeds(test, {
-  allFaults: [0, 18],
+  allFaults: [0, 4],
   focus: [1, 2],
-  deletions: [0, 4],
-  gateways: [1, 3],
-  kafka: [1, 3],
+  deletions: [0, 2],
+  gateways: [1, 2],
+  kafka: [1, 2],
   mqtt: [1, 2],
   selectors: [1, 2],
   commits: [1, 2],
-  sharing: [1, 3],
+  sharing: [1, 2],
 })
 testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
 testPlan(

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { certificates } from '../../gateway/certificates.ts'
 import type { PeerProcess } from '../../helper/process.ts'
-import { suite, type TestTools } from '../../helper/suite.ts'
+import { sizes, suite, type TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { overTls } from '../kafka/cluster.ts'
 import { run, start } from '../kafka/program.ts'
@@ -34,9 +34,9 @@ async function connectionsOf(peer: PeerProcess): Promise<number> {
   return (await peer.status()).serves?.find(({ protocol }) => protocol === 'openwire')?.connections ?? 0
 }
 
-for (const version of [5, 6]) {
+for (const [part, version] of sizes(test, 6, 5))
   await testWithJava(
-    test,
+    part,
     `activemq-client ${version} uses queues, topics and transactions over TLS`,
     async (tools) => {
       const [java, cluster] = await Promise.all([programOf(tools, 'Flow.java', version), clusterOf(tools, overTls)])
@@ -56,25 +56,36 @@ for (const version of [5, 6]) {
     },
   )
 
-  await testWithJava(test, `activemq-client ${version} fails over when its peer is killed`, async (tools) => {
-    const [java, cluster] = await Promise.all([programOf(tools, 'Failover.java', version), clusterOf(tools)])
-    const program = start(tools, java('Failover', ...cluster.urls))
-    const flows = () => {
-      const before = program.lines().length
-      return program.until(() => program.lines().length > before + 50, 'messages flow')
-    }
-    for (let kill = 0; kill < 3; kill++) {
-      await flows()
-      const counts = await Promise.all(cluster.peers.map(connectionsOf))
-      const at = counts.indexOf(Math.max(...counts))
-      await cluster.peers[at]?.kill()
-      await flows()
-      await cluster.restart(at)
-    }
-    program.stdin.end()
-    const lines = (await program.ended).filter((line) => line !== 'received')
-    assert.equal(lines, ['temporary queue works', 'lost [], twice 0'])
-  })
+for (const [part, version, kills] of [
+  [test, 6, 1],
+  [test.release, 6, 3],
+  [test.release, 5, 3],
+] as const) {
+  await testWithJava(
+    part,
+    `activemq-client ${version} fails over when its peer is killed (kills: ${kills})`,
+    async (tools) => {
+      const [java, cluster] = await Promise.all([programOf(tools, 'Failover.java', version), clusterOf(tools)])
+      // CI runs other files beside this one. An unlimited backlog would then grow faster than it is moved.
+      const backlogMax = part === test ? 50 : 1e9
+      const program = start(tools, java('Failover', `${backlogMax}`, ...cluster.urls))
+      const flows = () => {
+        const before = program.lines().length
+        return program.until(() => program.lines().length > before + 50, 'messages flow')
+      }
+      for (let kill = 0; kill < kills; kill++) {
+        await flows()
+        const counts = await Promise.all(cluster.peers.map(connectionsOf))
+        const at = counts.indexOf(Math.max(...counts))
+        await cluster.peers[at]?.kill()
+        await flows()
+        await cluster.restart(at)
+      }
+      program.stdin.end()
+      const lines = (await program.ended).filter((line) => line !== 'received')
+      assert.equal(lines, ['temporary queue works', 'lost [], twice 0'])
+    },
+  )
 }
 
 await testWithJava(test, "Spring's JmsTemplate and @JmsListener work through three peers", async (tools) => {

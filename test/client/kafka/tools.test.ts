@@ -1,5 +1,5 @@
 /** Kafka's console tools manage and use three peers. The shell scripts of a Kafka release only start these classes. */
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { certificates } from '../../gateway/certificates.ts'
@@ -22,10 +22,16 @@ const classes = {
 
 /** Returns a function that runs a tool, and resolves with its output. Runs of spaces in tables become one space. */
 function toolsOn(tools: TestTools, java: Java, bootstrap: string) {
+  const archive = join(tools.dir(), 'classes.jsa')
   return async (tool: keyof typeof classes, args: string, input?: string) => {
     // The console producer waits only 1.5 s for a response by default, which is too short on a busy machine.
     const patience = tool === 'producer' ? ['--request-timeout-ms', '30000'] : []
-    const command = java(classes[tool], '--bootstrap-server', bootstrap, ...patience, ...args.split(' '))
+    // The first tool saves the classes that it has loaded, which halves the start of the later tools.
+    const sharing = [
+      '-Xlog:disable',
+      `-XX:${existsSync(archive) ? 'SharedArchiveFile' : 'ArchiveClassesAtExit'}=${archive}`,
+    ]
+    const command = java(...sharing, classes[tool], '--bootstrap-server', bootstrap, ...patience, ...args.split(' '))
     const lines = await run(tools, command, input)
     return lines.map((line) => line.replace(/\s+/g, ' ').trim()).join('\n')
   }

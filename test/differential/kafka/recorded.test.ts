@@ -1,7 +1,7 @@
 /** Replays scenarios on three peers, and compares them with the traces of Kafka 4.1.1 in `recorded.jsonl`. */
 import * as assert from 'uvu/assert'
 import { main } from '../../helper/process.ts'
-import { suite } from '../../helper/suite.ts'
+import { shares, suite } from '../../helper/suite.ts'
 import { eachSeed } from '../script.ts'
 import { startPeers } from './brokers.ts'
 import { differenceFrom } from './scenario.ts'
@@ -10,19 +10,20 @@ import { readTraces } from './traces.ts'
 const test = suite('differential')
 const traces = readTraces(new URL('recorded.jsonl', import.meta.url))
 
-test(
-  'three peers answer as a Kafka broker did',
-  async (tools) => {
-    assert.ok(traces.size >= 15)
-    const addresses = await startPeers(tools, main)
-    const differences = []
-    await eachSeed([...traces.keys()], 4, async (seed) => {
-      const difference = await differenceFrom(traces.get(seed), seed, addresses)
-      if (difference !== undefined) differences.push({ ...difference, history: undefined })
-    })
-    assert.equal(differences, [])
-  },
-  { deadlineMs: 300_000 },
-)
+for (const [part, seeds] of shares(test, [...traces.keys()], 4))
+  part(
+    `three peers answer as a Kafka broker did, in ${seeds.length} scenarios`,
+    async (tools) => {
+      assert.ok(traces.size >= 15)
+      const addresses = await startPeers(tools, main)
+      const differences = []
+      await eachSeed(seeds, 4, async (seed) => {
+        const difference = await differenceFrom(traces.get(seed), seed, addresses)
+        if (difference !== undefined) differences.push({ ...difference, history: undefined })
+      })
+      assert.equal(differences, [])
+    },
+    { deadlineMs: 300_000 },
+  )
 
 test.run()

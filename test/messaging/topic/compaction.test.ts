@@ -1,7 +1,7 @@
 import * as assert from 'uvu/assert'
 import type { Message, Peer } from '../../../node/base/types.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
-import { suite } from '../../helper/suite.ts'
+import { sizes, suite } from '../../helper/suite.ts'
 
 const test = suite('topic')
 
@@ -126,8 +126,8 @@ async function survive(seed: number): Promise<void> {
   })
 }
 
-for (const seed of [1, 4])
-  test(`no key loses its newest record to a crash during a compaction (seed ${seed})`, () => survive(seed), {
+for (const [part, seed] of sizes(test, 1, 4))
+  part(`no key loses its newest record to a crash during a compaction (seed ${seed})`, () => survive(seed), {
     deadlineMs: 120_000,
   })
 

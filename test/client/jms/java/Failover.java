@@ -38,7 +38,9 @@ public class Failover {
       error.printStackTrace();
       System.exit(1);
     });
-    var url = "failover:(" + String.join(",", args) + ")?randomize=false&maxReconnectDelay=500";
+    int backlogMax = Integer.parseInt(args[0]);
+    var urls = Arrays.copyOfRange(args, 1, args.length);
+    var url = "failover:(" + String.join(",", urls) + ")?randomize=false&maxReconnectDelay=500";
     var sending = session(url, Session.AUTO_ACKNOWLEDGE);
     var moving = session(url, Session.SESSION_TRANSACTED);
     var receiving = session(url, Session.AUTO_ACKNOWLEDGE);
@@ -55,7 +57,7 @@ public class Failover {
     repeat(() -> {
       Thread.sleep(20);
       synchronized (isSending) {
-        if (!isSending.get()) return;
+        if (!isSending.get() || accepted.size() - received.size() >= backlogMax) return;
         var text = "" + next.incrementAndGet();
         producer.send(sending.createTextMessage(text));
         accepted.add(text);
