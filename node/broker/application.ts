@@ -11,7 +11,8 @@ import { headersOf, headersToResend } from '../messaging/queue/headers.ts'
 import { checkSendOptions } from '../messaging/queue/settings.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { BrokerError } from './errors.ts'
-import { type BrokerParts, Guard } from './parts.ts'
+import { Guard } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 import { anybody } from './permissions.ts'
 import type { Scheduled } from './scheduled.ts'
 import type { Scheduler } from './schedules.ts'
@@ -24,12 +25,13 @@ export class Application {
   constructor(parts: BrokerParts, scheduler: Scheduler) {
     this.#parts = parts
     this.schedules = {
-      add: async (message, schedule) => {
+      // Only the HTTP API passes `user`.
+      add: async (message, schedule, user?: string) => {
         checkSchedule(schedule)
         const id = Buffer.from(parts.random.bytes(16)).toString('hex')
         const { envelope, body } = sendOf(checkMessage(message))
         await this.#prepareQueues([message])
-        const send = this.#inNamespace({ envelope: { ...envelope, schedule: { ...schedule, id } }, body })
+        const send = this.#inNamespace({ envelope: { ...envelope, schedule: { ...schedule, id, user } }, body })
         await this.#commit({ sends: [send], acks: [] })
         return id
       },

@@ -38,8 +38,9 @@ import type { Connections } from './connections.ts'
 import type { DefinitionParts } from './definitions/kind.ts'
 import type { Endpoints } from './endpoints.ts'
 import { BrokerError, brokerErrors } from './errors.ts'
+import { Guard, requireQueueQuota } from './guard.ts'
 import { LocalSubjects } from './local-subjects.ts'
-import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
+import type { BrokerParts } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
 import { Scope } from './scope.ts'
@@ -249,10 +250,19 @@ export class Broker {
   }
 
   /**
-   * Throws `BrokerError` if the namespace has reached its quota of queues. SQS calls this before it creates a queue.
+   * For gateways that create queues without a scope. Counts a new queue towards the quota until the returned function
+   * is called, so that concurrent requests cannot share the last place. Throws `BrokerError` at the quota.
    */
-  checkQueueQuota(queue: TopicName): void {
-    requireQueueQuota(this.#parts, new Guard(anybody, namespaceOf(queue)), nameOf(queue), this.#shared.making)
+  reserveQueue(queue: TopicName): () => void {
+    const { making } = this.#shared
+    requireQueueQuota(this.#parts, new Guard(anybody, namespaceOf(queue)), nameOf(queue), making)
+    making.add(queue)
+    return () => void making.delete(queue)
+  }
+
+  /** Whether clients may not publish to the exchange with this stored name. */
+  isInternal(exchange: TopicName): boolean {
+    return this.#parts.routing.flags(exchange)?.isInternal === true
   }
 
   /** Lists the policies of all namespaces. Gateways must offer this method and `setPolicy` only to administrators. */

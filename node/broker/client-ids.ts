@@ -3,7 +3,8 @@ import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Session, SessionOptions } from '../messaging/subject/session.ts'
 import { clientIdPrefix } from '../messaging/subject/sessions.ts'
-import type { BrokerParts, Guard } from './parts.ts'
+import type { Guard } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 
 export interface ClientIdClaim {
   /** Resolves when other connections can claim the id. Never rejects. */

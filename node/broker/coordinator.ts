@@ -15,7 +15,7 @@ import {
 import type { Readable } from '../messaging/log/coordination/member.ts'
 import type { Logs } from '../messaging/log/logs.ts'
 import type { AclOperation } from './acls.ts'
-import type { Guard } from './parts.ts'
+import type { Guard } from './guard.ts'
 
 type Kind = 'group' | 'transaction'
 type TransactionOperation = 'startProducer' | 'addPartitions' | 'latestTransaction' | 'endTransaction'

@@ -8,12 +8,10 @@ import { exchangeDelayMsOf } from '../messaging/routing/delay.ts'
 import type { Route } from '../messaging/routing/routing.ts'
 import type { Flow } from '../messaging/topic/traffic.ts'
 import type { Envelope } from './envelope.ts'
-import { type BrokerParts, type Guard, requireRoutes } from './parts.ts'
+import { defaultExchangeName, Guard, requireRoutes } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 import { firstOccurrence, type Occurrence, prefixOf } from './scheduled.ts'
 import { requirePublishable } from './subjects.ts'
-
-/** Write permission on this name allows a user to send to any queue in the namespace by the queue's name. */
-export const defaultExchangeName = 'amq.default'
 
 /** The minimum memory overhead of a record that is waiting to be written to disk. */
 const recordBytes = 16
@@ -72,7 +70,7 @@ export class Destinations {
 
   #scheduled(
     envelope: Envelope,
-    { id, delayMs, repeat = 0, periodMs, cron }: NonNullable<Envelope['schedule']>,
+    { id, user, delayMs, repeat = 0, periodMs, cron }: NonNullable<Envelope['schedule']>,
     occurrence: Occurrence,
   ): Target {
     const prefix = prefixOf({
@@ -81,9 +79,17 @@ export class Destinations {
       envelope: { ...envelope, dedupId: undefined, schedule: undefined },
       schedule: { delayMs, repeat, periodMs, cron },
       occurrence,
+      user: user ?? (repeat === 0 && cron === undefined ? undefined : this.#accountFor(envelope)),
     })
     const headers = { [sendHeaders.notBefore]: String(occurrence.at), ...dedupHeadersOf(envelope) }
     return { name: schedulesTopic, key: undefined, headers, prefix, overhead: prefix.length, mustAdmit: false }
+  }
+
+  /** A user from a users file may share its name with an account that has other permissions. */
+  #accountFor(envelope: Envelope): string | undefined {
+    const { user, namespace } = this.#guard
+    const account = user.isUnrestricted ? undefined : this.#parts.users.accounts.find(user.name)
+    return account && new Guard(account, namespace).maySend(envelope) ? user.name : undefined
   }
 
   /** Like `of`, but first fetches the latest registry. Rejects with `BrokerError` if the exchange does not exist. */
@@ -189,7 +195,7 @@ export class Destinations {
   #exchangeOf({ exchange: name, routes, isExempt }: Envelope): TopicName | undefined {
     const guard = this.#guard
     if (name === undefined) {
-      if (!guard.may('write', defaultExchangeName) && !routes.every((route) => guard.may('write', route)))
+      if (!guard.maySend({ exchange: undefined, routes }))
         throw guard.refusal('forbidden', 'exchange', defaultExchangeName)
       return undefined
     }

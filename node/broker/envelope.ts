@@ -22,5 +22,5 @@ export interface Envelope {
   /** A queue drops a message if it received a message with the same id within the last five minutes. */
   readonly dedupId?: string | undefined
   /** If set, the message is stored now, and sent to its destination when it is due. */
-  readonly schedule?: (Schedule & { readonly id?: string | undefined }) | undefined
+  readonly schedule?: (Schedule & { readonly id?: string | undefined; readonly user?: string | undefined }) | undefined
 }

@@ -3,7 +3,8 @@ import type { TypedBindOptions } from '../base/message/properties.ts'
 import type { ExchangeBinding, ExchangeSettings, ExchangeType, TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import type { Binding, ExchangeFlags } from '../messaging/routing/entries.ts'
-import { type BrokerParts, type Guard, requireRoutes } from './parts.ts'
+import { type Guard, requireRoutes } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 
 export type { Binding, ExchangeFlags, TypedBindOptions }
 

@@ -12,9 +12,9 @@ import { type PartitionKey, partitionKeyOf } from '../messaging/log/coordination
 import type { Logs } from '../messaging/log/logs.ts'
 import type { PartitionSizes } from '../messaging/log/retention/backlogs.ts'
 import { type AclOperation, clusterName } from './acls.ts'
+import type { Guard } from './guard.ts'
 import { PartitionGroups } from './log-groups.ts'
 import { PartitionMoves } from './partition-moves.ts'
-import type { Guard } from './parts.ts'
 import type { Right } from './permissions.ts'
 
 export { retentionTime, segmentMsDefault } from '../cluster/registry/log-cleaning.ts'
@@ -61,8 +61,12 @@ export class ScopeLogs {
     this.#guard = guard
   }
 
+  may(name: string, right: Wanted): boolean {
+    return may(this.#guard, right, name)
+  }
+
   require(name: string, right: Wanted): void {
-    if (!may(this.#guard, right, name)) throw this.#guard.refusal('forbidden', 'log', name)
+    if (!this.may(name, right)) throw this.#guard.refusal('forbidden', 'log', name)
   }
 
   find(name: string, right: Wanted): BrokerLog | undefined {

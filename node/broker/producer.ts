@@ -11,7 +11,8 @@ import type { Outcomes, PublicTopic } from '../messaging/topic/topic.ts'
 import { type Destination, Destinations, overheadOf, type Target, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
 import { brokerErrors } from './errors.ts'
-import type { BrokerParts, Guard } from './parts.ts'
+import type { Guard } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 
 export type { Envelope }
 

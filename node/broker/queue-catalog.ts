@@ -13,11 +13,11 @@ import { deadLetterRouteOf, type Rules } from '../messaging/queue/rules.ts'
 import type { TemporaryQueue } from '../messaging/queue/temporary/queue.ts'
 import type { TemporaryOptions } from '../messaging/queue/temporary/queues.ts'
 import type { SharedQueue } from '../messaging/queue/temporary/shared-queue.ts'
-import { defaultExchangeName } from './destinations.ts'
 import { DurableQueue } from './durable-queue.ts'
-import { type BrokerParts, Guard, requireQueueQuota } from './parts.ts'
+import { defaultExchangeName, Guard, requireQueueQuota } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 import { anybody } from './permissions.ts'
-import { BrokerQueue, mayRedirect } from './queue.ts'
+import { BrokerQueue } from './queue.ts'
 import { TemporaryQueueEngine } from './temporary-queue.ts'
 
 export { changedRetention } from '../messaging/queue/retention.ts'
@@ -203,9 +203,7 @@ export class QueueCatalog {
     this.#guard.require('configure', 'queue', name)
     const route = deadLetterRouteOf(rules)
     if (route === undefined || hasFixedDeadLetter) return
-    this.#guard.require('read', 'queue', name)
-    if (!mayRedirect(this.#guard.user, this.#guard.namespace, name))
-      throw this.#guard.refusal('forbidden', 'queue', name)
+    if (!this.#guard.mayRedirect(name)) throw this.#guard.refusal('forbidden', 'queue', name)
     this.#guard.require(
       'write',
       'exchange',

@@ -6,32 +6,17 @@ import { isError } from '../base/errors.ts'
 import type { TypedBindOptions } from '../base/message/properties.ts'
 import type { Selector } from '../base/message/selector/selector.ts'
 import type { Headers, TopicName } from '../base/types.ts'
-import { subjectHeaders } from '../base/wire/subject.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
 import type { QueueCounts } from '../messaging/queue/temporary/shared-queue.ts'
 import type { Flow } from '../messaging/topic/traffic.ts'
 import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { brokerErrors } from './errors.ts'
 import { Exchanges } from './exchanges.ts'
-import type { BrokerParts, Guard } from './parts.ts'
-import type { Right, User } from './permissions.ts'
+import type { Guard } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
+import type { Right } from './permissions.ts'
 
 export type { QueueCounts }
-
-/** The name of an MQTT shared subscription's queue begins with this. */
-export const sharePrefix = '$share/'
-
-const isOfSubscription = (queue: string) => queue.startsWith(sharePrefix) || /^(subscription|shared):\/\//.test(queue)
-
-/** A user who may read the queue of a subscription gets only the subjects that the user may read. */
-export function guardedSubjectIn(queue: string, headers: Headers): string | undefined {
-  return isOfSubscription(queue) ? headers[subjectHeaders.name] : undefined
-}
-
-/** Other queues do not check subjects, so only a user who may read all subjects may move a subscription's messages. */
-export function mayRedirect(user: User, namespace: string, queue: string): boolean {
-  return !isOfSubscription(queue) || /^\^?\.\*\$?$/.test(user.readPattern?.(namespace) ?? '.*')
-}
 
 export interface BrowsedMessage {
   readonly value: Uint8Array
@@ -114,7 +99,9 @@ export class BrokerQueue {
 
   async take(): Promise<Delivery | undefined> {
     const delivery = await this.#unlessGone(this.#with('read').take())
-    if (delivery === undefined || this.#mayRead(delivery.headers)) return delivery
+    // The user may have lost the permission while other peers were asked.
+    if (delivery === undefined || (this.#guard.may('read', this.name) && this.#mayRead(delivery.headers)))
+      return delivery
     delivery.returnUnused()
     throw this.#guard.refusal('forbidden', 'queue', this.name)
   }
@@ -174,12 +161,14 @@ export class BrokerQueue {
   }
 
   async *#readable(messages: AsyncIterable<BrowsedMessage>): AsyncGenerator<BrowsedMessage> {
-    for await (const message of messages) if (this.#mayRead(message.headers)) yield message
+    for await (const message of messages) {
+      this.#guard.require('read', 'queue', this.name)
+      if (this.#mayRead(message.headers)) yield message
+    }
   }
 
   #mayRead(headers: Headers): boolean {
-    const subject = guardedSubjectIn(this.name, headers)
-    return subject === undefined || this.#guard.may('read', subject)
+    return this.#guard.mayReadSubjectIn(this.name, headers)
   }
 
   /** Removes the messages that are not in flight, and resolves with their number. */

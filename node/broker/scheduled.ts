@@ -23,6 +23,8 @@ export interface Scheduled {
   readonly envelope: Envelope
   readonly schedule: Schedule
   readonly occurrence: Occurrence
+  /** The schedule ends when this user of the cluster may no longer send the message. */
+  readonly user?: string | undefined
 }
 
 /** Throws `InvalidOption`. */

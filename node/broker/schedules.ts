@@ -22,7 +22,8 @@ import type { Address } from '../messaging/routing/routing.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { recordsOf } from '../messaging/topic/message.ts'
 import { BrokerError, brokerErrors } from './errors.ts'
-import { type BrokerParts, Guard } from './parts.ts'
+import { Guard } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 import { anybody } from './permissions.ts'
 import { firstOccurrence, nextOccurrence, prefixOf, type Scheduled, scheduledIn } from './scheduled.ts'
 import { commit } from './transaction.ts'
@@ -137,6 +138,14 @@ export class Scheduler {
     return Boolean(this.#options.registry.get(`${cancelledScheduleKind.prefix}${id}`)?.value)
   }
 
+  #isRevoked({ user, namespace, envelope }: Scheduled): boolean {
+    const { accounts } = this.#options.parts.users
+    // A user of whom this peer has never heard is new, not deleted.
+    if (user === undefined || accounts.changedAt(user) === 0) return false
+    const account = accounts.find(user)
+    return account === undefined || !(account.isAdministrator || new Guard(account, namespace).maySend(envelope))
+  }
+
   async #mark(id: string, value: string): Promise<void> {
     const { registry, tell } = this.#options
     await tell(await registry.put(`${cancelledScheduleKind.prefix}${id}`, value))
@@ -159,6 +168,12 @@ export class Scheduler {
     if (this.#isCancelled(id)) {
       await record.ack()
       return this.#mark(id, '')
+    }
+    if (this.#isRevoked(scheduled)) {
+      await record.ack()
+      const [user = '', action] = [scheduled.user, `ended the schedule ${id}, whose user may no longer send it`]
+      parts.events.report({ type: 'changed', protocol: 'schedule', user, address: '', action, time: parts.clock.now() })
+      return
     }
     // Both sides of a network partition may send an occurrence. The ids merge the two series again afterwards.
     const dedupId = `${id}/${occurrence.number}`

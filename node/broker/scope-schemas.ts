@@ -21,7 +21,7 @@ import type { Source } from '../messaging/schema/compiled.ts'
 import { metadataShape, propertyOf, ruleSetShape, rulesIn } from '../messaging/schema/contract.ts'
 import type { RegisterOptions } from '../messaging/schema/registration.ts'
 import type { CheckOptions, DeleteOptions, FindOptions, NamespaceSchemas } from '../messaging/schema/schema.ts'
-import type { Guard } from './parts.ts'
+import type { Guard } from './guard.ts'
 import type { Right } from './permissions.ts'
 import type { MeshSchemas } from './schemas.ts'
 

@@ -12,7 +12,8 @@ import type { Space } from '../messaging/subject/space.ts'
 import type { SubjectSink } from '../messaging/subject/subscriber.ts'
 import { SubjectSubscription } from '../messaging/subject/subscription.ts'
 import { brokerErrors } from './errors.ts'
-import type { BrokerParts, Guard } from './parts.ts'
+import type { Guard } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 
 export type {
   Qos,

@@ -8,7 +8,8 @@ import type { Settleable } from './consumer.ts'
 import { type Destination, Destinations, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
 import { brokerErrors } from './errors.ts'
-import type { BrokerParts, Guard } from './parts.ts'
+import type { Guard } from './guard.ts'
+import type { BrokerParts } from './parts.ts'
 
 export interface TransactionSend {
   readonly envelope: Envelope

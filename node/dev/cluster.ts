@@ -110,7 +110,8 @@ class Cluster implements DevCluster {
     this.#chaos = dice && new Chaos({ dice, members: this.#members, restart: this.#restart })
   }
 
-  readonly link = (): string => this.#members[0]?.gateway?.link() ?? ''
+  // The cluster admits anybody, and a browser reaches a container from another address.
+  readonly link = (): string => this.#members[0]?.gateway?.link({ anywhere: true }) ?? ''
 
   readonly reset = (): Promise<void> =>
     this.#inTurn(async () => {

@@ -20,7 +20,7 @@ import {
   refusalOf,
 } from './http/guard.ts'
 import { LoginLimit } from './http/login-limit.ts'
-import { type Login, Logins } from './kit/login.ts'
+import { isRemoteGuest, type Login, Logins } from './kit/login.ts'
 import { tokenKeyOf } from './kit/token.ts'
 import { passwordsOf, type Users } from './users.ts'
 import { WatchedFiles } from './watched-files.ts'
@@ -52,6 +52,8 @@ export interface AccessOptions {
   plain?: boolean | undefined
   /** Further users: an object that maps names to passwords, or the path of a file with `NAME:PASSWORD` lines. */
   users?: Users | undefined
+  /** With `application`, `users` keep all permissions but cannot manage the cluster. Default: `administrator`. */
+  usersRole?: 'administrator' | 'application' | undefined
   tls?: TlsFiles | undefined
   /**
    * For protocols with a login by token: the key that verifies JSON Web Tokens, as the path of a file or as bytes. The
@@ -60,7 +62,7 @@ export interface AccessOptions {
   tokenKey?: string | Uint8Array | undefined
 }
 
-interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous'> {
+interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous' | 'usersRole'> {
   protocol: string
   where: ListenAddress
   passwords: Awaited<ReturnType<typeof passwordsOf>> | undefined
@@ -101,6 +103,7 @@ export class Access {
       name,
       advertise,
       anonymous,
+      usersRole: options.usersRole,
       tokenKey: tokenKey === undefined ? undefined : await tokenKeyOf(tokenKey),
       passwords: users === undefined ? undefined : await passwordsOf(users),
       certificate: tls && (await certificateOf(tls)),
@@ -163,8 +166,9 @@ export class Access {
    * Returns the user to whom an access key belongs. This does not authenticate the request. The caller must first
    * verify the request's signature, using the secret from `passwordOf`.
    */
-  userOf(accessKey: string): User | undefined {
-    return this.passwordOf(accessKey) === undefined ? undefined : this.logins.loginOf(accessKey)?.user
+  userOf(accessKey: string, address: string): User | undefined {
+    const user = this.passwordOf(accessKey) === undefined ? undefined : this.logins.loginOf(accessKey)?.user
+    return user && isRemoteGuest(user, address) ? undefined : user
   }
 
   /** Starts listening, and resolves with the bound address as `HOST:PORT`. Throws `ListenFailed`. */

@@ -1,4 +1,5 @@
 /** The names of the headers that Grapevine itself writes. All begin with `ownPrefix`, and all values are strings. */
+import { subjectHeaders } from '../wire/subject.ts'
 
 export const ownPrefix = 'grapevine-'
 
@@ -102,3 +103,22 @@ export const jmsHeaders = {
 } as const
 /** The length of the body in bytes. Set only if the value has more headers after the body. See `overflow.ts`. */
 export const bodyBytesHeader = 'grapevine-body-bytes'
+/** On a copy that compaction has made: the identity of the original. */
+export const copyHeader = 'grapevine-copy-of'
+/** On a redriven record: the only group that receives it. */
+export const recipientHeader = 'grapevine-for'
+/** The user who has sent a message through SQS. */
+export const senderHeader = 'grapevine-sqs-sender'
+
+/** These headers say where a message has been, and the peer acts on them with its own rights. */
+const provenanceHeaders: ReadonlySet<string> = new Set([
+  ...[deadLetterHeaders, routingHeaders, scheduleHeaders, subjectHeaders].flatMap((each) => Object.values(each)),
+  ...[deathsHeader, movedHeader, copyHeader, recipientHeader, senderHeader],
+])
+const isProvenance = (name: string): boolean => provenanceHeaders.has(name) || name.startsWith(earlierPrefix)
+
+/** Removes the headers that only a peer may write. A refusal would break clients that resend received headers. */
+export function withoutProvenance<V>(headers: Record<string, V>): Record<string, V> {
+  if (!Object.keys(headers).some(isProvenance)) return headers
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !isProvenance(name)))
+}

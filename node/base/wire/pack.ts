@@ -33,7 +33,8 @@ export function unpackHeaders(headers: Headers): Headers {
     const json = inflateRawSync(bytesOf(packed), { maxOutputLength: jsonBytesMax }).toString()
     const given: unknown = JSON.parse(json)
     if (!Array.isArray(given) || !given.every(isEntry)) return headers
-    return { ...Object.fromEntries(given), ...pick(headers, isOwn) }
+    // Grapevine never packs its own headers, so a publisher has hidden any that are here.
+    return { ...Object.fromEntries(given.filter(([name]) => !isOwn(name))), ...pick(headers, isOwn) }
   } catch {
     // Any publisher can set this header, so a value that cannot be unpacked is an ordinary header.
     return headers

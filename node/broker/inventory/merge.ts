@@ -16,7 +16,7 @@ import type {
 import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import { topicsOf } from '../../messaging/log/catalog/entries.ts'
-import { Guard } from '../parts.ts'
+import { Guard } from '../guard.ts'
 import { anybody } from '../permissions.ts'
 import { includes } from '../tenancy.ts'
 import { countAll, type InventoryParts } from './parts.ts'

@@ -6,6 +6,7 @@
 
 import { GrapevineError } from '../../base/errors.ts'
 import type {
+  AddressedMessage,
   CodecName,
   ConsumeOptions,
   Group,
@@ -28,6 +29,7 @@ import type {
   QueueSummary,
   RawLogRecord,
   ReceiveOptions,
+  Schedule,
   ServedProtocol,
   Subscription,
   Topic,
@@ -35,6 +37,7 @@ import type {
   TopicName,
   TopicSettings,
 } from '../../base/types.ts'
+import { hasWildcard } from '../../base/wire/topic.ts'
 import type { Broker as LocalBroker } from '../../broker/broker.ts'
 import type { InternalReadOptions } from '../../messaging/log/api/log.ts'
 import type { LogChange, LogKeeping } from '../../messaging/log/api/settings.ts'
@@ -170,6 +173,10 @@ export interface ApiBroker {
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   /** Binds queues to exchanges. The queues are not opened, so the caller need not know their settings. */
   readonly bindings: Bindings
+  /** The schedule ends when `user` may no longer send the message. */
+  addSchedule(message: AddressedMessage, schedule: Schedule, user: string | undefined): Promise<string>
+  /** Whether a dead-letter topic exists. Looking into a missing one would create a queue. */
+  hasDeadLetters(topic: string): Promise<boolean>
   /** Records that the topic is a queue. */
   onSent(queue: TopicName): void
   /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
@@ -223,6 +230,12 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     bindings: local.bindings ?? {
       bind: (name, ...binding) => peer.queue(name).bind(...binding),
       unbind: (name, ...binding) => peer.queue(name).unbind(...binding),
+    },
+    addSchedule: (...given) => (peer.schedules as { add: ApiBroker['addSchedule'] }).add(...given),
+    hasDeadLetters: async (on) => {
+      await local.broker?.catalog.refresh()
+      if (hasWildcard(on) || local.broker?.catalog.kindsOf(on as TopicName).length !== 0) return true
+      return (await peer.topics()).some(({ name }) => name === on)
     },
     onSent: (queue) => local.broker?.intake.onSent(queue),
     withRules: (on, records) => local.broker?.intake.withRules(on, records) ?? records,

@@ -1,13 +1,14 @@
 /** Who has sent a request to the HTTP API, and what that caller may do. It always reflects the current permissions. */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { withoutProvenance } from '../../base/message/headers.ts'
 import type { TopicName } from '../../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
-import { reasonOf } from '../../base/wire/reason.ts'
-import { hasWildcard } from '../../base/wire/topic.ts'
+import { hasWildcard, isTopicName } from '../../base/wire/topic.ts'
 import type { Account } from '../../broker/accounts.ts'
-import type { Right } from '../../broker/permissions.ts'
-import { includes } from '../../broker/tenancy.ts'
+import { BrokerError } from '../../broker/errors.ts'
+import { Guard } from '../../broker/guard.ts'
+import { anybody } from '../../broker/permissions.ts'
 import type { Broker } from '../contract.ts'
 import { fieldsOf, type Level, levels, type Need, type Permission, type Permit } from './api/need.ts'
 
@@ -19,10 +20,22 @@ const lacks: Record<Level, string> = {
   token: 'the token of the peer',
 }
 
+/** The quotas that one request uses. */
+interface Charges {
+  /** The bytes of the request, until a quota has been charged for them. */
+  unpaidBytes: number
+  /** The new queues, each with the function that frees its place in the quota. */
+  readonly reserved: Map<TopicName, () => void>
+  readonly targets: TopicName[]
+}
+
+/** Call this when the request has ended. */
+export type Finish = (hasSucceeded: boolean) => void
+
 export class Caller implements Permit {
   readonly #user: { account: Account; broker: Broker } | undefined
-  /** The bytes of the request that is being checked, until a quota has been charged for them. */
-  #unpaidBytes = 0
+  /** Set during the first check of a request. A repeated check charges nothing and creates nothing. */
+  #charges: Charges | undefined
 
   /** Without `user`, the caller has the peer's token. */
   constructor(user?: { account: Account; broker: Broker }) {
@@ -40,9 +53,39 @@ export class Caller implements Permit {
     return account.isAdministrator ? 'administrator' : account.isReadOnly ? 'read-only' : 'login'
   }
 
+  /** Like `check`, for a request that begins. It also applies the quotas, and throws with status 507 or 429. */
+  admit(need: Need, input: unknown, bytes = 0): Finish {
+    const charges: Charges = { unpaidBytes: bytes, reserved: new Map(), targets: [] }
+    const finish: Finish = (hasSucceeded) => {
+      if (hasSucceeded) for (const queue of charges.targets) this.#user?.broker.intake.onSent(queue)
+      for (const release of charges.reserved.values()) release()
+    }
+    this.#charges = charges
+    try {
+      this.check(need, input)
+      return finish
+    } catch (error) {
+      finish(false)
+      throw error instanceof BrokerError
+        ? new GrapevineError('ApiFailed', error.message, { status: 507 }, error)
+        : error
+    } finally {
+      this.#charges = undefined
+    }
+  }
+
+  /** Removes the headers that the caller may not set from each of the objects that has `headers`. */
+  restrictHeaders(messages: readonly unknown[]): void {
+    if (this.has('administrator')) return
+    for (const message of messages) {
+      const { headers } = fieldsOf(message)
+      if (typeof headers === 'object' && headers !== null)
+        Object.assign(fieldsOf(message), { headers: withoutProvenance(fieldsOf(headers)) })
+    }
+  }
+
   /** Throws `ApiFailed` with status 403. `input` is the body or the query of the request. */
-  check(need: Need, input?: unknown, bytes = 0): void {
-    this.#unpaidBytes = bytes
+  check(need: Need, input?: unknown): void {
     const level = typeof need === 'string' ? need : 'login'
     if (!this.has(level)) throw this.#refusal(`this request needs ${lacks[level]}`)
     if (typeof need !== 'string' && !this.has('administrator')) need(fieldsOf(input), this)
@@ -64,18 +107,20 @@ export class Caller implements Permit {
     if (hasWildcard(stored)) this.requireReadingAll(namespace)
     // The patterns of permissions say nothing about internal topics, or about names that are stored as a hash.
     else if (storedNameOf(namespace, name) !== stored) throw this.#refusal(`${quoted(stored)} needs an administrator`)
+    // The API does not check the subject of each message in the queue of a subscription.
+    else if (permission === 'read' && !this.#guardOf(namespace).mayRedirect(name)) this.requireReadingAll(namespace)
   }
 
   requireIn(permission: Permission, givenNamespace: unknown, givenName: unknown): void {
     const [namespace, name] = [this.#text(givenNamespace), this.#text(givenName)]
     if (!this.sees(namespace)) throw this.#refusal(`it has no permissions in the namespace ${quoted(namespace)}`)
-    if (permission !== 'see' && !this.account?.may(permission, namespace, name))
+    if (permission !== 'see' && !this.#guardOf(namespace).may(permission, name))
       throw this.#refusal(`it needs the permission ${permission} on ${quoted(name)} in ${quoted(namespace)}`)
   }
 
   requireReadingAll(given: unknown): void {
     const namespace = this.#text(given)
-    if (!/^\^?\.[*+]\$?$/.test(this.account?.readPattern(namespace) ?? '.*'))
+    if (!this.#guardOf(namespace).mayReadAll)
       throw this.#refusal(`it needs the permission read with the pattern .* in ${quoted(namespace)}`)
   }
 
@@ -86,31 +131,51 @@ export class Caller implements Permit {
       throw this.#refusal(`its topic permissions do not allow the routing key ${quoted(route)}`)
   }
 
+  requireExchange(given: unknown, route: unknown): void {
+    const stored = this.#text(given) as TopicName
+    this.require('write', stored)
+    this.requireRoute('write', stored, route)
+    if (this.#user?.broker.isInternal(stored)) throw this.#refusal(`the exchange ${quoted(stored)} is internal`)
+  }
+
   spend(given: unknown): void {
-    if (this.#user === undefined) return
+    if (this.#user === undefined || this.#charges === undefined) return
     const [{ usage }, namespace] = [this.#user.broker, this.#text(given)]
-    try {
-      usage.requireStorage(namespace)
-    } catch (error) {
-      throw new GrapevineError('ApiFailed', reasonOf(error), { status: 507 }, error)
-    }
+    usage.requireStorage(namespace)
     const waitMs = Math.floor(usage.charge(namespace, 0))
     if (waitMs > 0) {
       const sentence = `the namespace ${quoted(namespace)} has exceeded its quota of bytes per second: try again in ${waitMs} ms`
       throw new GrapevineError('ApiFailed', sentence, { status: 429 })
     }
-    usage.charge(namespace, this.#unpaidBytes)
-    this.#unpaidBytes = 0
+    usage.charge(namespace, this.#charges.unpaidBytes)
+    this.#charges.unpaidBytes = 0
   }
 
-  requireQueueQuota(given: unknown): void {
-    const [broker, stored] = [this.#user?.broker, this.#text(given) as TopicName]
-    if (broker === undefined || broker.catalog.has(stored)) return
-    for (const allowance of broker.tenancy.allowances(namespaceOf(stored), 'maxQueues')) {
-      const names = broker.catalog.counted().filter((name) => includes(allowance, namespaceOf(name)))
-      const sentence = `the ${allowance.kind} ${quoted(allowance.name)} has reached its quota of ${allowance.max} queues`
-      if (names.length >= allowance.max) throw new GrapevineError('ApiFailed', sentence, { status: 507 })
-    }
+  requireQueue(given: unknown, { mayBeTemporary = false } = {}): void {
+    if (this.#user === undefined || this.#charges === undefined) return
+    const [{ broker }, { reserved }, stored] = [this.#user, this.#charges, this.#text(given) as TopicName]
+    if (reserved.has(stored) || (mayBeTemporary && broker.isTemporary(stored))) return
+    const isNew = !broker.catalog.has(stored)
+    if (!isNew && this.#mayOpen(broker, stored)) return
+    this.require('configure', stored)
+    if (isNew) reserved.set(stored, broker.reserveQueue(stored))
+  }
+
+  requireTarget(given: unknown): void {
+    const stored = this.#text(given)
+    this.requireQueue(stored)
+    if (isTopicName(stored) && this.#charges?.reserved.has(stored)) this.#charges.targets.push(stored)
+  }
+
+  requireDeadLetters(given: unknown, source: unknown): void {
+    const stored = this.#text(given) as TopicName
+    const isKnown = this.#user?.broker.catalog.kindsOf(stored).length !== 0
+    if (!isKnown && stored !== `${this.#text(source)}.dead`) this.requireTarget(stored)
+  }
+
+  deadLetterExchangeOf(queue: unknown): string | undefined {
+    const { deadLetter } = this.#user?.broker.catalog.ownRulesOf(this.#text(queue) as TopicName) ?? {}
+    return fieldsOf(deadLetter).exchange as string | undefined
   }
 
   logNameOf(partition: unknown): string | undefined {
@@ -119,12 +184,13 @@ export class Caller implements Permit {
   }
 
   /** A queue that was only sent to does not count for a mere viewer, because opening it decides whether it is FIFO. */
-  hasQueue(given: unknown): boolean {
-    if (this.#user === undefined) return true
-    const [{ account, broker }, stored] = [this.#user, this.#text(given) as TopicName]
-    if (!broker.catalog.has(stored)) return false
-    const may = (right: Right) => account.may(right, namespaceOf(stored), nameOf(stored))
-    return may('read') || may('write') || broker.catalog.isSettled(stored) || broker.engines.logs.has(stored)
+  #mayOpen({ catalog, engines }: Broker, stored: TopicName): boolean {
+    const [guard, name] = [this.#guardOf(namespaceOf(stored)), nameOf(stored)]
+    return guard.may('read', name) || guard.may('write', name) || catalog.isSettled(stored) || engines.logs.has(stored)
+  }
+
+  #guardOf(namespace: string): Guard {
+    return new Guard(this.account ?? anybody, namespace)
   }
 
   /** The length is limited, because matching a pattern takes time for each character. */

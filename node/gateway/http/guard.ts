@@ -5,6 +5,7 @@
  * - Its `Origin` header, if present, does not name another site.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { GrapevineError } from '../../base/errors.ts'
 
@@ -39,6 +40,18 @@ export function parseListen(listen: string, isPlain = false): ListenAddress {
 
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'))
+}
+
+/** Like `isLoopback`, for the address of a client. A listener on `::` sees IPv4 addresses with a prefix. */
+export function isLoopbackClient(address: string): boolean {
+  return isLoopback(address.replace(/^::ffff:/, ''))
+}
+
+/** Whether the client is on this machine. Headers can only lower the trust, by revealing a proxy on this machine. */
+export function isLocal({ socket, headers }: IncomingMessage): boolean {
+  const isForwarded = ['forwarded', 'x-forwarded-for', 'x-real-ip'].some((name) => name in headers)
+  const host = authorityOf(`http://${headers.host ?? ''}`)?.name ?? ''
+  return isLoopbackClient(socket.remoteAddress ?? '') && isLoopback(host) && !isForwarded
 }
 
 export interface Refusal {

@@ -5,13 +5,17 @@ import { limits } from '../../base/limits.ts'
 import type { Broker, Clock } from '../contract.ts'
 import { Logins } from '../kit/login.ts'
 import { Caller } from './caller.ts'
-import { basicCredentialsIn, isEqualInConstantTime, tokenOf } from './guard.ts'
+import { basicCredentialsIn, isEqualInConstantTime, isLocal, tokenOf } from './guard.ts'
 import { LoginLimit } from './login-limit.ts'
 import { Sessions } from './session.ts'
 
 /** Whether the request has come to the TLS listener for other machines. */
-export function isRemote({ socket }: IncomingMessage): boolean {
+export function isEncrypted({ socket }: IncomingMessage): boolean {
   return 'encrypted' in socket
+}
+
+export function isRemote(request: IncomingMessage): boolean {
+  return isEncrypted(request) || !isLocal(request)
 }
 
 export class ApiLogins {
@@ -20,15 +24,15 @@ export class ApiLogins {
   readonly #clock: Pick<Clock, 'now'>
   readonly #users: { broker: Broker; logins: Logins } | undefined
   readonly #limit: LoginLimit
-  /** Each listener has its own sessions, so the link that `grapevine up` prints is useless on other machines. */
-  readonly #sessions: Record<'local' | 'remote', Sessions>
+  /** Each listener has its own sessions. */
+  readonly #sessions: Record<'plain' | 'tls', Sessions>
 
   /** Without `broker`, the peer runs in another process, and users cannot log in. */
   constructor(token: string, broker: Broker | undefined) {
     this.#token = token
     this.#clock = broker?.clock ?? Date
     this.#limit = new LoginLimit(this.#clock)
-    this.#sessions = { local: new Sessions(this.#clock), remote: new Sessions(this.#clock) }
+    this.#sessions = { plain: new Sessions(this.#clock), tls: new Sessions(this.#clock) }
     // Unlike the protocols, the API is never open to anybody, not even on loopback.
     this.#users = broker && {
       broker,
@@ -37,20 +41,20 @@ export class ApiLogins {
   }
 
   sessionsOf(request: IncomingMessage): Sessions {
-    return this.#sessions[isRemote(request) ? 'remote' : 'local']
+    return this.#sessions[isEncrypted(request) ? 'tls' : 'plain']
   }
 
-  /** Returns the path of a link for the holder of the token, on the local listener. */
-  localLink(): string {
-    return this.#sessions.local.link(this.#owner)
+  /** Returns the path of a link for the holder of the token, on the listener without TLS. */
+  ownerLink(worksAnywhere: boolean): string {
+    return this.#sessions.plain.link(this.#owner, { isLocalOnly: !worksAnywhere })
   }
 
   /** Returns the path of a link for the sender of `request`. A session cannot prolong itself with a link. */
   link(request: IncomingMessage, caller: Caller): string {
-    if (caller === this.#owner && !isRemote(request)) return this.localLink()
+    if (caller === this.#owner && !isRemote(request)) return this.ownerLink(true)
     const sessions = this.sessionsOf(request)
     const expiresAt = sessions.find(tokenOf(request.headers))?.expiresAt ?? this.#clock.now() + limits.apiSessionMs
-    return sessions.link(caller, expiresAt)
+    return sessions.link(caller, { expiresAt })
   }
 
   /** Rejects with `ApiFailed`, with status 401 or 429. */
@@ -63,7 +67,7 @@ export class ApiLogins {
       this.sessionsOf(request).find(token)?.caller ??
       (await (isRemote(request) && token !== '' ? this.#limit.attempt(addressOf(request), '', ownerOf) : ownerOf()))
     if (caller !== undefined) return caller
-    const sentence = isRemote(request)
+    const sentence = isEncrypted(request)
       ? 'the login is missing or has expired: log in as a user of the cluster'
       : 'the token is missing or wrong: it is in the file `token` of the data directory'
     throw new GrapevineError('ApiFailed', sentence, { status: 401 })

@@ -4,6 +4,7 @@ import type { z } from 'zod'
 import { Inbox } from '../../base/inbox.ts'
 import type { Outgoing, Receipt } from '../../base/types.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
+import type { Caller } from './caller.ts'
 import { Channel } from './channel.ts'
 import { badRequest, type Failure, failureOf } from './failures.ts'
 import { openFrame, openOutgoing, parseJson, publisherMessage, publishHead, publishOpening } from './frame.ts'
@@ -39,13 +40,14 @@ const answersMax = 250
  * Serves one publisher. If the URL has the query parameter `batches`, one WebSocket message can contain several records
  * or several answers. Older peers ignore that parameter.
  */
-export function servePublish(socket: WebSocket, broker: ApiBroker, query: object): void {
-  new PublishSession(socket, broker, 'batches' in query)
+export function servePublish(socket: WebSocket, broker: ApiBroker, query: object, caller: Caller): void {
+  new PublishSession(socket, broker, 'batches' in query, caller)
 }
 
 class PublishSession {
   readonly #channel: Channel
   readonly #broker: ApiBroker
+  readonly #caller: Caller
   readonly #parts = new Inbox<BulkPart>()
   readonly #takesBatches: boolean
   #answers: (Taken<Receipt> | Untaken)[] = []
@@ -53,7 +55,8 @@ class PublishSession {
   #isBulk = false
   #lastAdmitted: Promise<void> = Promise.resolve()
 
-  constructor(socket: WebSocket, broker: ApiBroker, takesBatches: boolean) {
+  constructor(socket: WebSocket, broker: ApiBroker, takesBatches: boolean, caller: Caller) {
+    this.#caller = caller
     this.#broker = broker
     this.#takesBatches = takesBatches
     this.#channel = new Channel(socket, {
@@ -98,6 +101,7 @@ class PublishSession {
     if (this.#isBulk && head.topic !== undefined) throw badRequest('all parts of one publishMany go to one topic')
     const topic = head.topic === undefined ? this.#topic : this.#broker.topic(head.topic)
     const records = this.#broker.withRules(topic.name, openOutgoing(body, head.count))
+    this.#caller.restrictHeaders(records)
     this.#channel.hold(bytes.length)
     const lifted = this.#broker.memoryLifted()
     if (lifted !== undefined) this.#channel.holdUntil(lifted).catch(this.#broker.reporting('wait for memory'))

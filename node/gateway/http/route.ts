@@ -1,17 +1,28 @@
 /** Serves routes: checks each request against its definition in `api/`, and calls its handler. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { z } from 'zod'
+import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Api, Route } from './api/api.ts'
 import type { Answers, Definition, Definitions } from './api/definition.ts'
-import type { Need } from './api/need.ts'
+import { fieldsOf, type Need } from './api/need.ts'
 import type { Caller } from './caller.ts'
 import { checkShape } from './frame.ts'
+import type { ApiLogins } from './logins.ts'
 
 type Checked<D, K extends string> = D extends Record<K, infer S> ? z.output<S> : undefined
 export type Body<R extends Route> = Checked<Api[R], 'body'>
 
-type Handler<Q, B, A> = (asked: { query: Q; body: B; request: FastifyRequest; reply: FastifyReply }) => A | Promise<A>
+interface Asked<Q, B> {
+  query: Q
+  body: B
+  request: FastifyRequest
+  reply: FastifyReply
+  /** Throws `ApiFailed` if the caller has lost its login or its permission since the request began. */
+  recheck(): void
+}
+
+type Handler<Q, B, A> = (asked: Asked<Q, B>) => A | Promise<A>
 export type Handlers<D> = {
   [R in keyof D]: Handler<
     Checked<D[R], 'query'>,
@@ -46,27 +57,60 @@ export const withoutSchemas = {
   schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
 }
 
-export function register<D extends Definitions>(app: FastifyInstance, definitions: D, handlers: Handlers<D>): void {
+/** Without `logins`, the routes are open to anybody. */
+export function register<D extends Definitions>(
+  app: FastifyInstance,
+  definitions: D,
+  handlers: Handlers<D>,
+  logins?: ApiLogins,
+): void {
   for (const [route, definition] of Object.entries<Definition>(definitions)) {
-    const { type, needs, publishes, isRoutine = publishes, shows, query, body, answers } = definition
+    const { needs, publishes, isRoutine = publishes } = definition
     const [method = '', url = ''] = route.split(' ')
-    const handle = handlers[route as keyof D] as Handler<unknown, unknown, unknown>
+    const handle = handlers[route as keyof D] as Endpoint['handle']
+    const endpoint = { ...definition, handle, logins: needs === 'nothing' ? undefined : logins }
     app.route({
       method,
       url,
       config: { needs, isRoutine, publishes },
       ...(needs === 'nothing' && { bodyLimit: limits.apiLoginBytesMax }),
-      handler: async (request, reply) => {
-        if (type !== undefined) reply.type(type)
-        const result = await handle({
-          query: query && checkShape(request.query, query),
-          body: body && checkShape(request.body, body),
-          request,
-          reply,
-        })
-        if (answers === undefined) return {}
-        return shows && !request.apiCaller.has('read-only') ? shows(result as never, request.apiCaller) : result
-      },
+      handler: (request, reply) => answer(endpoint, request, reply),
     })
   }
+}
+
+interface Endpoint extends Definition {
+  handle: Handler<unknown, unknown, unknown>
+  logins: ApiLogins | undefined
+}
+
+async function answer(endpoint: Endpoint, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+  const { type, needs, publishes, delivers, shows, query, body, answers, handle, logins } = endpoint
+  const { method, raw, apiCaller: caller } = request
+  const input = fieldsOf(method === 'POST' ? request.body : request.query)
+  const recheck = () => {
+    if (logins === undefined) return
+    if (!logins.stillHolds(raw)) throw new GrapevineError('ApiFailed', 'the session has ended', { status: 401 })
+    caller.check(needs, input)
+  }
+  const finish = logins && caller.account && caller.admit(needs, input, bytesOf(request))
+  let hasSucceeded = false
+  try {
+    // Logs keep all headers, as they do for Kafka's clients, and the peer trusts none of them.
+    if ((publishes || 'send' in input) && !('log' in input) && finish !== undefined)
+      caller.restrictHeaders([input, input.options, input.message, input.send].flat())
+    if (type !== undefined) reply.type(type)
+    const checked = { query: query && checkShape(request.query, query), body: body && checkShape(request.body, body) }
+    const result = await handle({ ...checked, request, reply, recheck })
+    hasSucceeded = true
+    if (delivers || method !== 'POST') recheck()
+    if (answers === undefined) return {}
+    return shows && !caller.has('read-only') ? shows(result as never, caller) : result
+  } finally {
+    finish?.(hasSucceeded)
+  }
+}
+
+function bytesOf({ headers, body = '' }: FastifyRequest): number {
+  return Number(headers['content-length'] ?? JSON.stringify(body).length)
 }

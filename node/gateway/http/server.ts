@@ -15,7 +15,7 @@ import { actionOf, reportChange } from './changes.ts'
 import { failureOf } from './failures.ts'
 import { isLoopback, parseListen, reachableHostOf, refusalOf, socketProtocol } from './guard.ts'
 import { History } from './history.ts'
-import { ApiLogins, isRemote } from './logins.ts'
+import { ApiLogins, isEncrypted, isRemote } from './logins.ts'
 import { addressOf } from './monitor.ts'
 import { register, withoutSchemas } from './route.ts'
 import { handlersOf } from './routes.ts'
@@ -48,8 +48,11 @@ export interface Gateway extends AsyncDisposable {
   /** The URL of the listener with TLS, as `https://HOST:PORT`. */
   readonly remote?: string | undefined
   readonly token: string
-  /** Returns a new sign-in link for the web console. The link works once. */
-  link(): string
+  /**
+   * Returns a new sign-in link for the web console. The link works once and only over loopback, so a log may hold it.
+   * With `anywhere`, it also works from other machines that reach a `plain` listener.
+   */
+  link(options?: { anywhere?: boolean }): string
   /** Closes the API and all of its connections. The peer keeps running. */
   close(): Promise<void>
 }
@@ -108,7 +111,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   app.addHook('onRequest', async (request) => {
     const { raw, headers, is404 } = request
     const { needs = is404 ? 'login' : 'token', publishes } = request.routeOptions.config
-    const refusal = refusalOf(headers, isLoopback(where.host) && !isRemote(raw))
+    const refusal = refusalOf(headers, isLoopback(where.host) && !isEncrypted(raw))
     if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
     if (needs !== 'nothing') {
       request.apiCaller = await logins.callerOf(raw)
@@ -131,11 +134,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   })
 
   const served = new Served(broker, 'api')
-  app.addHook('preHandler', async ({ method, routeOptions: { url, config }, raw, apiCaller, body, query }) => {
-    if (typeof config.needs === 'function' && !apiCaller.has('administrator')) {
-      const bytes = Number(raw.headers['content-length'] ?? JSON.stringify(body ?? '').length)
-      apiCaller.check(config.needs, method === 'POST' ? body : query, bytes)
-    }
+  app.addHook('preHandler', async ({ method, routeOptions: { url, config }, raw, apiCaller }) => {
     // A client that only reads with GET requests is not listed in the peer's status.
     if (method === 'POST' && config.needs !== 'nothing')
       served.connectionOf(raw, apiCaller.account?.name).did(shortNameOf(url))
@@ -151,7 +150,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     history.close()
     logins.close()
   })
-  register(app, api, handlersOf(broker, logins, history, served))
+  register(app, api, handlersOf(broker, logins, history, served), logins)
   pageRoutes(app)
   addSockets(app, { broker, local, logins, served })
   options.routes?.(app)
@@ -186,7 +185,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     address,
     remote: secure?.endpoint,
     token,
-    link: () => `http://${address}${logins.localLink()}`,
+    link: ({ anywhere = false } = {}) =>
+      `http://${address}${anywhere || isLoopback(reachableHostOf(where.host)) ? logins.ownerLink(anywhere) : '/'}`,
     close,
     [Symbol.asyncDispose]: close,
   }

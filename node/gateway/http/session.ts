@@ -14,6 +14,8 @@ export interface Session {
   readonly expiresAt: number
   /** The user's password at the login. A new password ends the session. */
   readonly password: Account['password']
+  /** Set for a link that a log may hold. */
+  readonly isLocalOnly: boolean
 }
 
 export class Sessions {
@@ -27,8 +29,8 @@ export class Sessions {
   }
 
   /** Returns the path of a sign-in link. */
-  link(caller: Caller, expiresAt = Number.POSITIVE_INFINITY): string {
-    return `/#${this.#add(this.#codes, caller, expiresAt)}`
+  link(caller: Caller, { expiresAt = Number.POSITIVE_INFINITY, isLocalOnly = false } = {}): string {
+    return `/#${this.#add(this.#codes, caller, expiresAt, isLocalOnly)}`
   }
 
   /** Returns the token of a new session. */
@@ -36,8 +38,9 @@ export class Sessions {
     return this.#add(this.#tokens, caller, Math.min(latest, this.#clock.now() + limits.apiSessionMs))
   }
 
-  redeem(code: string): string | undefined {
+  redeem(code: string, isRemote: boolean): string | undefined {
     const link = this.#codes.get(hashOf(code))
+    if (link?.isLocalOnly && isRemote) return undefined
     this.#codes.delete(hashOf(code))
     return link && this.#isValid(link) ? this.begin(link.caller, link.expiresAt) : undefined
   }
@@ -56,14 +59,14 @@ export class Sessions {
   }
 
   /** The limit applies to each user, so that one user cannot push out the sessions of another. */
-  #add(all: Map<string, Session>, caller: Caller, expiresAt: number): string {
+  #add(all: Map<string, Session>, caller: Caller, expiresAt: number, isLocalOnly = false): string {
     const own: string[] = []
     for (const [hash, session] of all)
       if (!this.#isValid(session)) all.delete(hash)
       else if (session.caller.account === caller.account) own.push(hash)
     if (own.length >= limits.apiSessionsMax) all.delete(own[0] as string)
     const secret = randomBytes(24).toString('base64url')
-    all.set(hashOf(secret), { caller, expiresAt, password: caller.account?.password })
+    all.set(hashOf(secret), { caller, expiresAt, isLocalOnly, password: caller.account?.password })
     return secret
   }
 }

@@ -60,7 +60,8 @@ export class SocketGate {
     const { needs, records } = this.#definition
     if (this.#opening !== undefined && records === undefined) return true
     const opening = { ...this.#opening, ...parseJson(data.toString(), fields) }
-    this.#caller.check(needs, opening)
+    // The handler opens its queue in this turn, and the queue then counts towards the quota by itself.
+    this.#caller.admit(needs, opening)(true)
     this.#opening = opening
     return true
   }
@@ -70,7 +71,7 @@ export class SocketGate {
     if (this.#opening === undefined || records === undefined) throw badRequest('no records are expected here')
     const { head } = openFrame(data, fields)
     try {
-      this.#caller.check(records, { ...this.#opening, ...head }, data.length)
+      this.#caller.admit(records, { ...this.#opening, ...head }, data.length)(true)
       return true
     } catch (error) {
       if (!this.#takesAnswers || this.#opening.many !== undefined) throw error

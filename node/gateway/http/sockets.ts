@@ -8,6 +8,7 @@ import type { Connection, Served } from '../served.ts'
 import { sockets } from './api/api.ts'
 import type { SocketDefinition } from './api/definition.ts'
 import type { ApiBroker } from './broker.ts'
+import type { Caller } from './caller.ts'
 import { serveConsume } from './consume.ts'
 import { serveEvents, serveGroupEvents } from './events.ts'
 import { serveAppend } from './log-append.ts'
@@ -19,10 +20,16 @@ import { SocketGate } from './socket-gate.ts'
 import { serveSubjects } from './subject.ts'
 import { serveSubscribe } from './subscribe.ts'
 
-type Serve = (socket: WebSocket, broker: ApiBroker, query: object, connection: Connection, client: Connected) => void
+type Serve = (
+  socket: WebSocket,
+  broker: ApiBroker,
+  query: object,
+  connection: Connection,
+  client: Connected & { caller: Caller },
+) => void
 
 const handlers: Record<keyof typeof sockets, Serve> = {
-  '/v1/publish': servePublish,
+  '/v1/publish': (socket, broker, query, _, { caller }) => servePublish(socket, broker, query, caller),
   '/v1/subscribe': serveSubscribe,
   '/v1/consume': serveConsume,
   '/v1/subject/subscribe': serveSubjects,
@@ -59,7 +66,7 @@ export function addSockets(app: FastifyInstance, { broker, local, logins, served
       socket.on('message', () => connection.did(shortNameOf(path)))
       const { remoteAddress: remoteHost = '', remotePort = 0 } = raw.socket
       const describe = () => ({ protocol: 'grapevine', remoteHost, remotePort, user: apiCaller.account?.name ?? '' })
-      handlers[path as keyof typeof sockets](socket, broker, Object(query), connection, { describe })
+      handlers[path as keyof typeof sockets](socket, broker, Object(query), connection, { describe, caller: apiCaller })
       const takesAnswers = path === '/v1/log/appends' || 'batches' in Object(query)
       const gate = apiCaller.account && new SocketGate(socket, definition, apiCaller, takesAnswers)
       const check = () => (logins.stillHolds(raw) ? gate?.recheck() : socket.terminate())

@@ -2,8 +2,8 @@
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { jsonOf } from '../../base/wire/json.ts'
-import { defaultExchangeName } from '../../broker/destinations.ts'
 import { brokerErrors } from '../../broker/errors.ts'
+import { defaultExchangeName, Guard } from '../../broker/guard.ts'
 import type { Right, User } from '../../broker/permissions.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Declaration, Rules } from '../../broker/queue-catalog.ts'
@@ -35,25 +35,28 @@ export function declarationOf(settings: object, more: Rules = {}): Declaration {
 
 export class Destinations {
   readonly #scope: Scope
-  readonly #user: User
+  readonly #guard: Guard
   /** The client's temporary destinations, by their qualified names. */
   readonly #own = new Map<string, BrokerQueue>()
 
   constructor(scope: Scope, user: User) {
     this.#scope = scope
-    this.#user = user
+    this.#guard = new Guard(user, scope.namespace)
   }
 
   may(right: Right, destination: Destination): boolean {
     const name = isTopic(destination) ? subjectOf(destination) : queueNameOf(destination)
-    return this.#user.may(right, this.#scope.namespace, name)
+    return this.#guard.may(right, name)
   }
 
   require(right: Right, destination: Destination): void {
     if (this.may(right, destination)) return
     const isForAll = right === 'write' && !isTopic(destination)
-    if (isForAll && this.#user.may(right, this.#scope.namespace, defaultExchangeName)) return
-    throw new JmsError('forbidden', `user ${this.#user.name} is not authorized to ${right} ${textOf(destination)}`)
+    if (isForAll && this.#guard.may(right, defaultExchangeName)) return
+    throw new JmsError(
+      'forbidden',
+      `user ${this.#guard.user.name} is not authorized to ${right} ${textOf(destination)}`,
+    )
   }
 
   /** Makes sure that the destination can take messages. Returns a promise only if that needs other peers. */
@@ -70,12 +73,13 @@ export class Destinations {
     const name = queueNameOf(destination)
     const found = await this.#scope.queues.find(name)
     if (found === undefined && isTemporary(destination)) throw missing(destination)
-    if (name === deadLetterQueue.name && found === undefined) {
+    const mayUse = this.#guard.may('read', name) || this.#guard.maySend({ exchange: undefined, routes: [name] })
+    if (name === deadLetterQueue.name && found === undefined && (mayUse || this.#guard.may('configure', name))) {
       await this.provideDeadLetters()
       return this.open(destination)
     }
     // An operator may have deleted the dead-letter queue. A failure to create it must not keep clients from this queue.
-    if (found !== undefined && !isTemporary(destination))
+    if (found !== undefined && mayUse && !isTemporary(destination))
       await this.provideDeadLetters()?.catch(
         this.#scope.clock.tasks.reporting('create the dead-letter queue', brokerErrors),
       )
@@ -91,6 +95,7 @@ export class Destinations {
   }
 
   async declare(name: string, declaration: Declaration): Promise<BrokerQueue> {
+    this.#guard.require('configure', 'queue', name)
     await this.provideDeadLetters()
     // ActiveMQ delivers by priority only on request, but released versions always did.
     const rules = { ...declaration.rules, ...(this.#scope.unmet.isStrict && { ignorePriority: true }) }
@@ -119,7 +124,7 @@ export class Destinations {
     if (this.#own.has(name)) return destinationOf(name)
     if (this.#own.size >= limits.jmsTemporariesMax)
       throw new JmsError('limit', `a connection can have at most ${limits.jmsTemporariesMax} temporary destinations`)
-    const user = this.#user.name
+    const user = this.#guard.user.name
     const owner = jsonOf(queues.temporarySettings(name), temporarySettings)?.user ?? user
     if (owner !== user) throw new JmsError('forbidden', `${name} belongs to another user`)
     const declaration = { ...declarationOf({ temporary: name, user }), kind: 'exclusive' } as const

@@ -9,7 +9,7 @@ import type { Account, Accounts } from '../../broker/accounts.ts'
 import type { ScramHash, ScramKeys } from '../../broker/passwords.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import type { Broker } from '../contract.ts'
-import { isEqualInConstantTime, isLoopback } from '../http/guard.ts'
+import { isEqualInConstantTime, isLoopbackClient } from '../http/guard.ts'
 import type { Passwords } from '../users.ts'
 import { verifyToken } from './token.ts'
 
@@ -42,6 +42,7 @@ export interface LoginsParts {
   anonymous?: boolean | undefined
   /** The users from `--users`, who have all permissions. */
   passwords: { readonly value: Passwords } | undefined
+  usersRole?: 'administrator' | 'application' | undefined
   /** The key that verifies JSON Web Tokens. */
   tokenKey?: KeyObject | undefined
   broker: Pick<Broker, 'users' | 'clock' | 'report'>
@@ -140,9 +141,11 @@ export class Logins {
 
   /** Returns the login of a user that the caller has already authenticated, or undefined for an unknown name. */
   loginOf(name: string): Login | undefined {
-    const { passwords } = this.#parts
-    if (passwords?.value.has(name))
-      return { user: { ...anybody, name }, isAdministrator: true, isValid: () => passwords.value.has(name) }
+    const { passwords, usersRole = 'administrator' } = this.#parts
+    const isValid = () => passwords?.value.has(name) === true
+    // A request that waits must notice that its user has been removed from the file.
+    if (isValid())
+      return { user: { ...anybody, name, may: isValid }, isAdministrator: usersRole === 'administrator', isValid }
     const account = this.#accounts.find(name)
     return account && loginOf(account)
   }
@@ -181,13 +184,16 @@ export class Logins {
       return isEqualInConstantTime(password ?? expected, expected) ? (this.loginOf(name) as Login) : wrong
     const account = this.#accounts.find(name)
     if (account === undefined) return 'there is no such user'
-    // Restrict `guest` to loopback. Definitions imported from RabbitMQ often include this user, whose password is well
-    // known.
-    if (name === 'guest' && !isLoopback(address.replace(/^::ffff:/, ''))) return 'guest may only connect from loopback'
+    if (isRemoteGuest(account, address)) return 'guest may only connect from loopback'
     return password === undefined || (await this.#accounts.hasPassword(account, password)) ? loginOf(account) : wrong
   }
 }
 
 function loginOf(account: Account): Login {
   return { user: account, isAdministrator: account.isAdministrator, isValid: () => !account.isRemoved }
+}
+
+/** Definitions that are imported from RabbitMQ often include the user `guest`, whose password is well known. */
+export function isRemoteGuest({ name, isUnrestricted }: User, address: string): boolean {
+  return name === 'guest' && !isUnrestricted && !isLoopbackClient(address)
 }

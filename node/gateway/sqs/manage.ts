@@ -1,5 +1,5 @@
 /** The actions that create, list, configure, purge and delete queues. */
-import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
+import { namespaceOf } from '../../base/wire/namespace.ts'
 import { type Attributes, attributesIn, checkAsked, checkAttributes } from './attributes.ts'
 import { type Call, queueOf } from './call.ts'
 import { SqsError } from './error.ts'
@@ -7,7 +7,7 @@ import { integerIn, neededText, textIn, textMapIn, textsIn } from './input.ts'
 import { addressOf, arnOf, checkNewName, namespaceFor, storedIn, urlOf } from './name.ts'
 import { redrivePolicyOf } from './policy.ts'
 import { attributesOf, type SqsQueue } from './queues.ts'
-import { maySee, requireRedirect, requireRight } from './rights.ts'
+import { may, maySee, requireRedirect, requireRight } from './rights.ts'
 import { checkTags } from './tags.ts'
 
 const results = { min: 1, max: 1_000, reason: 'Must be between 1 and 1000.' }
@@ -36,7 +36,6 @@ function requireRedriveRights(
 ): void {
   const target = redrivePolicyOf(name, RedrivePolicy)?.deadLetter
   if (target === undefined) return
-  requireRight(call, name, 'read')
   requireRedirect(call, name, rules)
   requireRight(call, target, 'write')
 }
@@ -93,10 +92,7 @@ export async function deleteQueue(call: Call): Promise<object> {
 export async function purgeQueue(call: Call): Promise<object> {
   const [{ queues, user }, queue] = [call, await queueOf(call)]
   const reason = 'The permission read also allows purging, unless the peer is strict. Then purging needs configure too.'
-  if (
-    !user.may('configure', namespaceOf(queue.name), nameOf(queue.name)) &&
-    !queues.unmet.tolerate('SQS', 'PurgeQueue', reason)
-  )
+  if (!may(user, 'configure', queue.name) && !queues.unmet.tolerate('SQS', 'PurgeQueue', reason))
     requireRight(call, queue.name, 'configure')
   await queues.purge(queue)
   return {}

@@ -1,7 +1,7 @@
 /** Converts records into SQS messages. */
 import { isUtf8 } from 'node:buffer'
 import { hash } from 'node:crypto'
-import { deadLetterHeaders, fifoSequenceHeader } from '../../base/message/headers.ts'
+import { deadLetterHeaders, fifoSequenceHeader, senderHeader } from '../../base/message/headers.ts'
 import { unpackContent } from '../../base/message/overflow.ts'
 import type { FeedId, Headers } from '../../base/types.ts'
 import { isLogFeed } from '../../base/wire/topic.ts'
@@ -14,7 +14,7 @@ import { handleOf } from './receipt.ts'
 export const sqsHeaders = {
   sequence: fifoSequenceHeader,
   trace: 'grapevine-sqs-trace',
-  sender: 'grapevine-sqs-sender',
+  sender: senderHeader,
 } as const
 const dedupHeader = 'grapevine-dedup'
 /** Marks a deduplication id that receivers do not see. No id of an SQS client has a space. */

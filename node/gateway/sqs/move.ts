@@ -23,7 +23,8 @@ export async function startMessageMoveTask(call: Call): Promise<object> {
   const destination = textIn(input, 'DestinationArn') ? (await queueAt(call, 'DestinationArn')).name : undefined
   for (const target of destination === undefined ? queues.sourcesOf(source.name) : [destination])
     requireRight(call, target, 'write')
-  return { TaskHandle: handleOf(await tasks.start(source, { destination, perSecond })) }
+  const user = call.user.isUnrestricted ? undefined : call.user.name
+  return { TaskHandle: handleOf(await tasks.start(source, { destination, perSecond, user })) }
 }
 
 export async function listMessageMoveTasks(call: Call): Promise<object> {

@@ -11,6 +11,7 @@ import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { Peer, QueueOptions, TopicName } from '../../base/types.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
 import { isOwn, isTopicName } from '../../base/wire/topic.ts'
+import type { User } from '../../broker/permissions.ts'
 import { changedRetention, type Rules } from '../../broker/queue-catalog.ts'
 import { type Broker, type Clock, type PolledQueue, polledQueueOf, type QueueRegistry } from '../contract.ts'
 import type { Attempt } from './attempt.ts'
@@ -162,7 +163,11 @@ export class Queues {
       throw new SqsError('QueueNameExists', 'An AMQP client has declared a non-durable queue with this name.')
     checkTogether({}, asked)
     await this.#checkPolicies(name, asked)
-    this.#broker.checkQueueQuota(name as TopicName)
+    const release = this.#broker.reserveQueue(name as TopicName)
+    await this.#add(name, asked, tags).finally(release)
+  }
+
+  async #add(name: string, asked: Attributes, tags: Record<string, string>): Promise<void> {
     const isFifo = isFifoName(name)
     await this.#broker.engines.prepare(name as TopicName, { isFifo, isStrict: isFifo })
     const attributes = withChanges(this.unmet.isStrict ? { SqsManagedSseEnabled: 'false' } : {}, asked)
@@ -287,6 +292,11 @@ export class Queues {
       .declared()
       .filter((name) => targetOf(name) === deadLetter)
       .sort()
+  }
+
+  /** Returns the user of the cluster with this name. */
+  accountOf(name: string): User | undefined {
+    return this.#broker.users.accounts.find(name)
   }
 
   /** Returns the expiry options for a message that is sent to the queue now. Throws `QueueDoesNotExist`. */

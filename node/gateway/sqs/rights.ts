@@ -5,8 +5,8 @@
 
 import type { Headers } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
+import { Guard } from '../../broker/guard.ts'
 import type { Right, User } from '../../broker/permissions.ts'
-import { guardedSubjectIn, mayRedirect } from '../../broker/queue.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
 import { SqsError } from './error.ts'
 
@@ -45,12 +45,16 @@ export function maySee(user: User, queue: string): boolean {
   return user.mayEnter(namespaceOf(queue))
 }
 
+export function may(user: User, right: Right, queue: string): boolean {
+  return new Guard(user, namespaceOf(queue)).may(right, nameOf(queue))
+}
+
 /**
  * Throws `AccessDeniedException` unless the user has the permission `right` on the queue. By default, `right` is the
  * permission that the request's action needs.
  */
 export function requireRight({ user, action }: Caller, queue: string, right = rightsByAction.get(action)): void {
-  if (right === undefined ? maySee(user, queue) : user.may(right, namespaceOf(queue), nameOf(queue))) return
+  if (right === undefined ? maySee(user, queue) : may(user, right, queue)) return
   throw denied({ user, action }, queue)
 }
 
@@ -60,13 +64,13 @@ export function requireSubject(
   { name, rules }: { name: string; rules: Rules },
   headers: Headers,
 ): void {
-  const subject = guardedSubjectIn(rules.name ?? nameOf(name), headers)
-  if (subject !== undefined && !caller.user.may('read', namespaceOf(name), subject)) throw denied(caller, name)
+  const guard = new Guard(caller.user, namespaceOf(name))
+  if (!guard.mayReadSubjectIn(rules.name ?? nameOf(name), headers)) throw denied(caller, name)
 }
 
 /** Throws `AccessDeniedException` unless the user may move the queue's messages to another queue. */
 export function requireRedirect(caller: Caller, queue: string, { name = nameOf(queue) }: Rules = {}): void {
-  if (!mayRedirect(caller.user, namespaceOf(queue), name)) throw denied(caller, queue)
+  if (!new Guard(caller.user, namespaceOf(queue)).mayRedirect(name)) throw denied(caller, queue)
 }
 
 function denied({ user, action }: Caller, queue: string): SqsError {

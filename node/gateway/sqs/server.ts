@@ -258,8 +258,8 @@ async function authenticate(
     const { user: accessKey, check } = signatures.read(request, Date.now())
     const body = await bodies.read(request)
     check(body)
-    const user = access.userOf(accessKey)
-    // The user was deleted while the body was being read.
+    const user = access.userOf(accessKey, request.socket.remoteAddress ?? '')
+    // The user was deleted while the body was being read, or may not connect from there.
     if (user === undefined) throw new SqsError('UnrecognizedClientException', 'The security token is invalid.')
     return { body, user }
   } catch (error) {

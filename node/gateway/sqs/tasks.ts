@@ -4,10 +4,13 @@
  * server takes the task over.
  */
 import { randomUUID } from 'node:crypto'
+import { namespaceOf } from '../../base/wire/namespace.ts'
 import { brokerErrors } from '../../broker/errors.ts'
+import { anybody, type Right } from '../../broker/permissions.ts'
 import type { Timer } from '../contract.ts'
 import { SqsError, sqsErrorOf } from './error.ts'
 import type { Queues, SqsQueue } from './queues.ts'
+import { may } from './rights.ts'
 
 /** The number of recent tasks that are listed for each queue, as in AWS. */
 const listedMax = 10
@@ -25,6 +28,8 @@ export interface MoveTask {
   /** The destination queue. If undefined, each message returns to the queue that it originally came from. */
   readonly destination?: string | undefined
   readonly perSecond?: number | undefined
+  /** The user of the cluster who started the task. The task has only this user's current permissions. */
+  readonly user?: string | undefined
   readonly startedMs: number
   /** The number of messages in the source queue when the task began. */
   readonly total: number
@@ -78,7 +83,7 @@ export class MoveTasks {
 
   async start(
     { name, core }: SqsQueue,
-    { destination, perSecond }: Pick<MoveTask, 'destination' | 'perSecond'>,
+    { destination, perSecond, user }: Pick<MoveTask, 'destination' | 'perSecond' | 'user'>,
   ): Promise<MoveTask> {
     const { ready } = await core.stats()
     const [last] = this.of(name)
@@ -89,7 +94,7 @@ export class MoveTasks {
       )
     const task: MoveTask = {
       ...{ id: randomUUID(), source: name, destination, perSecond, startedMs: this.#queues.clock.now(), total: ready },
-      ...{ status: 'RUNNING', moved: 0, runner: this.#me, beats: 0 },
+      ...{ status: 'RUNNING', moved: 0, runner: this.#me, beats: 0, user },
     }
     this.#running.set(name, task)
     try {
@@ -136,7 +141,8 @@ export class MoveTasks {
     const max = Math.min(batchMax, perSecond ?? batchMax, total - task.moved)
     if (destination !== undefined) await this.#queues.get(destination)
     const expiryOf = (queue: string) => this.#queues.expiryOf(queue)
-    const moved = max > 0 ? await core.moveLetters({ max, to: destination, expiryOf }) : 0
+    const mayUse = this.#permissionsOf(task)
+    const moved = max > 0 ? await core.moveLetters({ max, to: destination, expiryOf, mayUse }) : 0
     task.moved += moved
     if (moved === 0) {
       const isLeft = task.moved < total && destination === undefined && (await core.stats()).ready > 0
@@ -147,6 +153,16 @@ export class MoveTasks {
         )
       task.status = 'COMPLETED'
     } else if (perSecond !== undefined) await this.#wait(began + (1_000 * moved) / perSecond - clock.now())
+  }
+
+  /** Returns the check for the queues that dead letters name. Throws if the user may no longer run the task. */
+  #permissionsOf({ user: name, source, destination }: MoveTask): (right: Right, queue: string) => boolean {
+    const user = name === undefined ? anybody : this.#queues.accountOf(name)
+    if (user === undefined || !may(user, 'read', source) || (destination && !may(user, 'write', destination)))
+      throw new SqsError('AccessDeniedException', `User: ${name} is no longer authorized to move these messages.`)
+    const sources = new Set(this.#queues.sourcesOf(source))
+    return (right, queue) =>
+      (sources.has(queue) || namespaceOf(queue) === namespaceOf(source)) && may(user, right, queue)
   }
 
   /** Whether this server still runs the task. False if another server has taken over, or the queue was deleted. */

@@ -145,9 +145,10 @@ export class Catalog {
     return [...names].filter((name) => name !== forwardingQueue && !registry.isDeleted(name)).sort()
   }
 
-  /** Returns the queues that count towards a quota. A dead-letter queue counts only if a client has declared it. */
+  /** Returns the queues that count towards a quota. An implicit `NAME.dead` counts only if it is declared. */
   counted(): TopicName[] {
-    const isCounted = (name: TopicName) => !isOwn(name) && !this.kindsOf(name).includes('dead-letters')
+    const isImplicit = (name: TopicName) => name.endsWith('.dead') && this.kindsOf(name).includes('dead-letters')
+    const isCounted = (name: TopicName) => !isOwn(name) && !isImplicit(name)
     return [...new Set([...this.declared(), ...this.names().filter(isCounted)])]
   }
 

@@ -113,6 +113,8 @@ export interface MoveOptions {
   to?: string | undefined
   /** Returns the expiry for a record that moves to `queue`. If this throws, the record is not moved. */
   expiryOf(queue: TopicName): Pick<SendOptions, 'expiresMs' | 'expiresDead'>
+  /** Whether the caller may use the source that a dead letter names. A publisher may have made up that header. */
+  mayUse(right: 'read' | 'write', source: TopicName): boolean
 }
 
 export class PublicQueue<T> implements Queue<T> {
@@ -386,11 +388,13 @@ export class PublicQueue<T> implements Queue<T> {
     return this.backend.duplicateOf(own, options)
   }
 
-  async moveLetters({ max, to, expiryOf }: MoveOptions): Promise<number> {
-    const { name, topics, clock, original, open } = this.#parts
+  async moveLetters({ max, to, expiryOf, mayUse }: MoveOptions): Promise<number> {
+    const { name, topics, clock, open } = this.#parts
+    const original: RedriveParts['original'] = async (place, isNeeded) =>
+      mayUse(to === undefined ? 'write' : 'read', place.name) ? this.#parts.original(place, isNeeded) : undefined
     const targetOf = (headers: Headers): Target | undefined => {
       const place = to === undefined ? placeOf(headers) : { name: parseTopic(to), group: queueGroup }
-      if (place === undefined) return undefined
+      if (place === undefined || (to === undefined && !mayUse('write', place.name))) return undefined
       const topic = topics.own<Uint8Array>(place.name, codecOf('bytes'))
       return { topic, group: place.group, headers: () => headersOf(expiryOf(place.name), clock.now()) }
     }

@@ -4,13 +4,12 @@
  */
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { deadLetterHeaders } from '../../base/message/headers.ts'
+import { deadLetterHeaders, recipientHeader } from '../../base/message/headers.ts'
 import type { FeedId, Headers, ReceiveOptions, Topic, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
-import { isLogFeed } from '../../base/wire/topic.ts'
+import { isLogFeed, isOwn, isTopicName } from '../../base/wire/topic.ts'
 import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import { queueGroup } from '../group/settings.ts'
-import { recipientHeader } from '../topic/recipient.ts'
 import type { QueueBackend } from './backend.ts'
 import { headersBeforeDeath, headersWithoutTimes } from './headers.ts'
 
@@ -100,7 +99,7 @@ export async function redrive(parts: RedriveParts, asked: number, ids?: readonly
 /** Returns the source of a dead letter, or undefined for a record that was sent directly to the dead-letter queue. */
 export function placeOf(headers: Headers): Place | undefined {
   const { [deadLetterHeaders.topic]: name, [deadLetterHeaders.group]: group } = headers
-  return name === undefined || group === undefined ? undefined : { name: name as TopicName, group }
+  return name === undefined || group === undefined || !isTopicName(name) || isOwn(name) ? undefined : { name, group }
 }
 
 /**

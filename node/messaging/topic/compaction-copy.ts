@@ -3,13 +3,12 @@
  * the two as the same record. See docs/internals/topics.md, "Compaction".
  */
 
-import { movedHeader } from '../../base/message/headers.ts'
+import { copyHeader, movedHeader } from '../../base/message/headers.ts'
 import type { FeedId, Headers, Message, PeerId } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
 import type { Opened, OpenedHead } from './message.ts'
 
-const copyHeader = 'grapevine-copy-of'
 const shape = /^([0-9a-f]{32})\/(\d{1,15})\/(\d{1,15})\/(\d{1,15})\/(\w{1,100})$/
 
 export type Original = Pick<Message<unknown>, 'feed' | 'index' | 'seq' | 'time' | 'publisher'>

@@ -1,10 +1,10 @@
 /**
- * This header addresses a redriven record to one group. Other groups and subscriptions skip the record, except in
+ * `recipientHeader` addresses a redriven record to one group. Other groups and subscriptions skip the record, except in
  * earlier versions, which deliver it again.
  */
-import type { RecordBatch } from '../../base/wire/record.ts'
 
-export const recipientHeader = 'grapevine-for'
+import { recipientHeader } from '../../base/message/headers.ts'
+import type { RecordBatch } from '../../base/wire/record.ts'
 
 export function isForOthers(records: RecordBatch, at: number, group?: string): boolean {
   const recipient = records.headers(at, recipientHeader)[recipientHeader]

@@ -9,6 +9,8 @@ export interface Definition {
   isRoutine?: boolean
   /** Set for a request that must wait while the peer is short of memory. */
   publishes?: boolean
+  /** Set for a POST request that answers with messages. Like a GET request, it is checked again before its answer. */
+  delivers?: boolean
   /** Reduces the answer for a user who sees only some namespaces. */
   shows?(answer: never, permit: Permit): unknown
   query?: z.ZodType

@@ -12,7 +12,7 @@ import type {
 import type { Imported } from '../../rabbitmq/import.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
-import { all, fieldsOf, isEmpty, on, onAny, seenBy, sendsMessage } from './need.ts'
+import { all, fieldsOf, isEmpty, on, type Rule, seenBy, sendsMessage } from './need.ts'
 
 const exchangeRef = z.strictObject({ exchange: z.string() })
 const declareBody = exchangeRef.extend({ options: given<ExchangeOptions>().default({}) })
@@ -29,8 +29,18 @@ const publishBody = publishedValue(
   }),
 )
 
+/** An alternate exchange gets messages as a binding does, so it needs the same permissions. */
+function choosesAlternate(field: string): Rule {
+  return (input, permit) => {
+    const { alternate } = fieldsOf(input[field])
+    if (alternate === undefined || alternate === null) return
+    permit.require('read', input.exchange)
+    permit.require('write', alternate)
+  }
+}
+
 /** Without options, the request only looks the exchange up. */
-const declares = all(onAny('write', 'alternate', 'options'), ({ exchange, options }, permit) =>
+const declares = all(choosesAlternate('options'), ({ exchange, options }, permit) =>
   permit.require(isEmpty(options) ? 'see' : 'configure', exchange),
 )
 const binds = all(on('read', 'exchange'), on('write', 'name'), ({ exchange, options }, permit) =>
@@ -52,7 +62,7 @@ export const exchangeApi = {
   },
   'POST /v1/exchange/configure': {
     summary: 'Changes the alternate exchange of an exchange. `null` removes the alternate exchange.',
-    needs: all(on('configure', 'exchange'), onAny('write', 'alternate', 'settings')),
+    needs: all(on('configure', 'exchange'), choosesAlternate('settings')),
     body: exchangeRef.extend({ settings: z.strictObject({ alternate: z.string().nullish() }) }),
     answers: answer<ExchangeSettings>('ExchangeSettings'),
   },
@@ -65,7 +75,9 @@ export const exchangeApi = {
   },
   'POST /v1/exchange/bind': {
     summary: 'Binds the queue or exchange `name` to an exchange.',
-    needs: binds,
+    needs: all(binds, ({ to, name }, permit) => {
+      if (to === 'queue') permit.requireTarget(name)
+    }),
     body: bindBody,
   },
   'POST /v1/exchange/unbind': {

@@ -13,6 +13,7 @@ import type {
   RecoveredPartition,
   StartPosition,
 } from '../../../base/types.ts'
+import { nameOf } from '../../../base/wire/namespace.ts'
 import { positionOf } from '../frame.ts'
 import type { ShownLogRecord } from '../log-search.ts'
 import type { DeadLettersJson } from '../record-json.ts'
@@ -70,10 +71,14 @@ const bindsLog = all(
   on('read', 'log'),
   onAny('write', 'queue'),
   onAny('write', 'exchange'),
-  ({ exchange, route }, permit) => {
+  ({ log, exchange, route = nameOf(String(log)) }, permit) => {
     if (exchange !== undefined) permit.requireRoute('write', exchange, route)
   },
 )
+
+const readsDeadLetters = all(onAny('read', 'deadLetter'), ({ log, deadLetter }, permit) => {
+  if (deadLetter !== undefined) permit.requireDeadLetters(deadLetter, log)
+})
 
 export const logApi = {
   'GET /v1/logs': {
@@ -114,6 +119,7 @@ export const logApi = {
     summary: 'Returns the newest record with a key. With `linearizable`, a quorum of the voters confirms the result.',
     needs: on('read', 'log'),
     isRoutine: true,
+    delivers: true,
     body: logRef.extend({ key: z.string(), linearizable: z.boolean().optional(), timeoutMs: z.number().optional() }),
     answers: answer<{ record?: LogRecordJson }>('{ record }, with its value as base64, or {} if there is none'),
   },
@@ -157,15 +163,16 @@ export const logApi = {
   },
   'POST /v1/log/group/dead': {
     summary: 'Returns the dead letters of a group on a log without removing them.',
-    needs: all(on('read', 'log'), onAny('read', 'deadLetter')),
+    needs: all(on('read', 'log'), readsDeadLetters),
     isRoutine: true,
+    delivers: true,
     body: deadBody,
     answers: answer<DeadLettersJson>('{ records }, each with its value as base64 and the topic that it is on'),
   },
   'POST /v1/log/group/redrive': {
     summary:
       'Redelivers the dead letters of a group on a log to that group. Other readers of the log are not affected.',
-    needs: all(on('read', 'log'), on('write', 'log'), onAny('read', 'deadLetter')),
+    needs: all(on('read', 'log'), on('write', 'log'), readsDeadLetters),
     body: deadBody.extend({ ids: z.array(z.string()).optional() }),
     answers: answer<{ count: number }>('{ count }'),
   },
@@ -187,7 +194,9 @@ export const logApi = {
   },
   'POST /v1/log/bind': {
     summary: "Sends a log's records to a queue or an exchange. `from` is `earliest`, `latest` or a time in ms.",
-    needs: bindsLog,
+    needs: all(bindsLog, ({ queue }, permit) => {
+      if (queue !== undefined) permit.requireTarget(queue)
+    }),
     body: targetBody.extend({
       route: z.string().optional(),
       from: z.union([z.enum(['earliest', 'latest']), z.number()]).optional(),

@@ -26,9 +26,15 @@ export interface Permit {
   requireRoute(right: 'write' | 'read', exchange: unknown, route: unknown): void
   /** Counts the request against the namespace's quotas of storage and rate. Throws with status 507 or 429. */
   spend(namespace: unknown): void
-  hasQueue(stored: unknown): boolean
-  /** Throws with status 507 if the queue is new, and its namespace or tenant has reached its quota of queues. */
-  requireQueueQuota(stored: unknown): void
+  /** For a request that opens a queue. A new queue needs `configure`, and is refused with status 507 at the quota. */
+  requireQueue(stored: unknown, how?: { mayBeTemporary: boolean }): void
+  /** Like `requireQueue`, for a queue that gets messages later. A new queue is created when the request succeeds. */
+  requireTarget(stored: unknown): void
+  /** For the topic or queue that takes the dead letters of `source`. Only the implicit `NAME.dead` is free. */
+  requireDeadLetters(stored: unknown, source: unknown): void
+  /** For a request that publishes to an exchange. */
+  requireExchange(stored: unknown, route: unknown): void
+  deadLetterExchangeOf(queue: unknown): string | undefined
   /** `partition` is `LOG_ID.NUMBER`. */
   logNameOf(partition: unknown): string | undefined
 }
@@ -85,16 +91,28 @@ function hasSettings(options: unknown): boolean {
 
 /** Every request for a queue creates the queue if necessary, and applies the settings in `options`. */
 export function onQueue(permission: Permission, field = 'queue'): Rule {
-  return all(on(permission, field), onAny('write', 'deadLetter', 'options'), (input, permit) => {
-    if (hasSettings(input.options) || !permit.hasQueue(input[field])) permit.require('configure', input[field])
-    permit.requireQueueQuota(input[field])
-  })
+  const opens: Rule = (input, permit) => {
+    if (hasSettings(input.options)) permit.require('configure', input[field])
+    permit.requireQueue(input[field])
+  }
+  return all(on(permission, field), opens, choosesDeadLetters(field))
+}
+
+/** Dead letters carry messages from the queue or topic in `field` to another place. */
+function choosesDeadLetters(field: string): Rule {
+  return (input, permit) => {
+    const { deadLetter } = fieldsOf(input.options)
+    if (deadLetter === undefined || deadLetter === null) return
+    permit.require('read', input[field])
+    permit.require('write', deadLetter)
+    permit.requireDeadLetters(deadLetter, input[field])
+  }
 }
 
 /** For a `GroupOpening`. The readers of a topic or log choose the settings of their groups. */
 export function onGroup(permission: Permission): Rule {
   const ofQueue = onQueue(permission, 'topic')
-  const ofGroup = all(on(permission, 'topic'), onAny('write', 'deadLetter', 'options'))
+  const ofGroup = all(on(permission, 'topic'), choosesDeadLetters('topic'))
   return (input, permit) => {
     if (input.queue) return ofQueue(input, permit)
     ofGroup(input, permit)
@@ -117,11 +135,11 @@ export const readsSubjects: Rule = ({ namespace = defaultNamespace, filter, name
 /** For an `AddressedMessage`. */
 export const sendsMessage: Rule = ({ queue, exchange, route, subject }, permit) => {
   if (subject !== undefined) permit.requireIn('write', defaultNamespace, subject)
-  if (exchange !== undefined) {
-    permit.require('write', exchange)
-    permit.requireRoute('write', exchange, route)
+  if (exchange !== undefined) permit.requireExchange(exchange, route)
+  if (queue !== undefined || (subject ?? exchange) === undefined) {
+    permit.require('write', queue)
+    permit.requireQueue(queue, { mayBeTemporary: true })
   }
-  if (queue !== undefined || (subject ?? exchange) === undefined) permit.require('write', queue)
   permit.spend(namespaceOf(String(queue ?? exchange ?? '')))
 }
 

@@ -14,7 +14,7 @@ import type { Failure } from '../failures.ts'
 import type { QueueRecordJson } from '../record-json.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
-import { all, isEmpty, onAny, onQueue, sendsTo } from './need.ts'
+import { all, fieldsOf, isEmpty, onQueue, type Rule, sendsTo } from './need.ts'
 
 const options = given<Omit<QueueOptions, 'codec'>>()
 const queueRef = z.strictObject({ queue: z.string(), options })
@@ -70,6 +70,17 @@ export interface BrowsedJson {
   next?: number
 }
 
+/** Dead letters carry a queue's messages to an exchange, and a new routing key alone can change where they end up. */
+const routesDeadLetters: Rule = ({ queue, change }, permit) => {
+  const { deadLetterExchange: given, deadLetterRoute: route } = fieldsOf(change)
+  if (given === null || (given === undefined && route === undefined)) return
+  const exchange = given ?? permit.deadLetterExchangeOf(queue)
+  if (exchange === undefined) return
+  permit.require('read', queue)
+  permit.require('write', exchange)
+  if (typeof route === 'string') permit.requireRoute('write', exchange, route)
+}
+
 export const queueApi = {
   'GET /v1/queues': {
     summary: 'Lists the first 1,000 queues, or the queue `name`, without opening them. `/v1/inventory` has all queues.',
@@ -107,6 +118,7 @@ export const queueApi = {
     // The command line opens a queue by browsing no messages.
     needs: (input, permit) => onQueue(input.max === 0 ? 'see' : 'read')(input, permit),
     isRoutine: true,
+    delivers: true,
     body: browseBody,
     answers: answer<BrowsedJson>(
       '{ records, next }, each with its value as base64. `next` is the offset of the next page, if there may be one',
@@ -115,7 +127,10 @@ export const queueApi = {
   'POST /v1/queue/redrive': {
     summary:
       'Moves the dead letters of a queue back to that queue, or to the queue `to`. `ids` chooses some, each as `FEED/INDEX`.',
-    needs: all(onQueue('read'), ({ queue, to = queue }, permit) => permit.require('write', to)),
+    needs: all(onQueue('read'), ({ queue, to = queue }, permit) => {
+      permit.require('write', to)
+      permit.requireTarget(to)
+    }),
     body: redriveBody,
     answers: answer<{ count: number }>('{ count }'),
   },
@@ -127,7 +142,7 @@ export const queueApi = {
   },
   'POST /v1/queue/configure': {
     summary: 'Changes the rules that are named in `change`, and returns all rules of the queue.',
-    needs: all(onAny('write', 'deadLetterExchange', 'change'), (input, permit) =>
+    needs: all(routesDeadLetters, (input, permit) =>
       onQueue(isEmpty(input.change) ? 'see' : 'configure')(input, permit),
     ),
     body: queueRef.extend({ change: given<QueueRulesChange>().default({}) }),

@@ -1,7 +1,7 @@
 /** Defines the routes for subjects. */
 import { z } from 'zod'
 import type { SubjectBinding, SubjectSubscriber, SubjectValue } from '../../../base/types.ts'
-import { defaultNamespace } from '../../../base/wire/namespace.ts'
+import { defaultNamespace, storedNameOf } from '../../../base/wire/namespace.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions } from './definition.ts'
 import { all, onNamed, readsSubjects, seesNamespace } from './need.ts'
@@ -30,6 +30,7 @@ export const subjectApi = {
     summary: 'Returns the retained values that match a filter. The values are base64.',
     needs: readsSubjects,
     isRoutine: true,
+    delivers: true,
     body: inNamespace.extend({ filter: z.string(), max: z.number().optional() }),
     answers: answer<SubjectValue<string>[]>('SubjectValue[]'),
   },
@@ -53,7 +54,9 @@ export const subjectApi = {
   },
   'POST /v1/subject/bind': {
     summary: 'Leads the messages that match a filter into a queue.',
-    needs: all(readsSubjects, onNamed('write', 'queue')),
+    needs: all(readsSubjects, onNamed('write', 'queue'), ({ namespace = defaultNamespace, queue }, permit) =>
+      permit.requireQueue(storedNameOf(String(namespace), String(queue))),
+    ),
     body: bindBody,
   },
   'POST /v1/subject/unbind': {

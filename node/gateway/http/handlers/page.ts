@@ -12,7 +12,7 @@ import type { LogGroupJson, pageApi } from '../api/page.ts'
 import { badRequest } from '../failures.ts'
 import { tokenOf } from '../guard.ts'
 import type { History } from '../history.ts'
-import type { ApiLogins } from '../logins.ts'
+import { type ApiLogins, isRemote } from '../logins.ts'
 import type { Handlers } from '../route.ts'
 
 /**
@@ -30,10 +30,11 @@ export function pageHandlers(peer: Peer, logins: ApiLogins, history: History): H
       const sessions = logins.sessionsOf(raw)
       const token =
         'word' in body
-          ? sessions.redeem(body.word)
+          ? sessions.redeem(body.word, isRemote(raw))
           : sessions.begin(await logins.logIn(raw, { name: body.user, password: body.password }))
       if (token !== undefined) return { token }
-      const sentence = 'the link was used already, or belongs to another peer: `grapevine open` creates a new link'
+      const sentence =
+        'the link was used already, or belongs to another peer or machine: `grapevine open` creates a new link'
       throw new GrapevineError('ApiFailed', sentence, { status: 401 })
     },
     'GET /v1/history': ({ query }) => history.of(query.of),

@@ -21,7 +21,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
   return {
     'GET /v1/queues': ({ query, request: { apiCaller } }) =>
       broker.queues((name) => name === (query.name ?? name) && apiCaller.sees(namespaceOf(name))),
-    'POST /v1/queue/receive': async ({ query, body, request, reply }) => {
+    'POST /v1/queue/receive': async ({ query, body, request, reply, recheck }) => {
       const { max, waitMs, runs, where } = body
       const connection = served.connectionOf(request.raw, request.apiCaller.account?.name)
       const hangUp = hangUpSignal(reply)
@@ -29,6 +29,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       const asked = { max, waitMs, runs, where, signal: hangUp }
       const received = queueOf(body).receive(asked, connection.holder)
       const records = await received.finally(() => connection.wait(-1))
+      requireStill(recheck, records)
       const returnAll = () => {
         for (const record of records) returnUnused(record)
       }
@@ -67,9 +68,12 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       const mayBeMore = shown.length < found.length || shown.length >= max
       return { records: shown.map(jsonOf), ...(last && mayBeMore && { next: last.offset + 1 }) }
     },
-    'POST /v1/queue/redrive': async ({ body }) => ({
-      count: await queueOf(body).redrive({ max: body.max, to: body.to, ids: body.ids }),
-    }),
+    'POST /v1/queue/redrive': async ({ body, request: { apiCaller } }) => {
+      const queue = queueOf(body)
+      const mayOpen =
+        apiCaller.has('administrator') || (await broker.hasDeadLetters((await queue.stats()).settings.deadLetter))
+      return { count: mayOpen ? await queue.redrive({ max: body.max, to: body.to, ids: body.ids }) : 0 }
+    },
     'POST /v1/queue/purge': async ({ body }) => ({
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }),
     }),
@@ -83,7 +87,17 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
       broker.queue(queue, options).send(valueBytes(value, encoding), how),
-    'POST /v1/queue/move': async ({ body }) => ({ count: await move(broker, body) }),
+    'POST /v1/queue/move': async ({ body, recheck }) => ({ count: await move(broker, body, recheck) }),
+  }
+}
+
+/** Puts the messages back and throws, if the caller has lost its permission while it waited for them. */
+function requireStill(recheck: () => void, records: readonly BrokerRecord[]): void {
+  try {
+    recheck()
+  } catch (error) {
+    for (const record of records) returnUnused(record)
+    throw error
   }
 }
 
@@ -114,7 +128,11 @@ function receivedJsonOf(record: BrokerRecord): QueueRecordJson {
  * Moves messages to the queue `to`, and returns how many were moved. Each message is sent to the destination before it
  * is acknowledged in the source queue. A crash between the two steps leaves the message in both queues.
  */
-async function move(broker: ApiBroker, { queue, options, to, max }: Body<'POST /v1/queue/move'>): Promise<number> {
+async function move(
+  broker: ApiBroker,
+  { queue, options, to, max }: Body<'POST /v1/queue/move'>,
+  recheck: () => void,
+): Promise<number> {
   if (to === queue) throw badRequest('a queue cannot be moved to itself')
   const from = broker.queue(queue, options)
   const settings = (await broker.queues((name) => name === to))[0]?.settings
@@ -135,6 +153,7 @@ async function move(broker: ApiBroker, { queue, options, to, max }: Body<'POST /
   while (count < max) {
     const records = await from.receive({ max: Math.min(partRecords, max - count) })
     if (records.length === 0) break
+    requireStill(recheck, records)
     const moved = await Promise.allSettled(records.map(resend))
     count += moved.filter(({ status }) => status === 'fulfilled').length
     const failed = moved.find((each) => each.status === 'rejected')

@@ -18,14 +18,15 @@ export function transactionHandlers(broker: ApiBroker): Handlers<typeof transact
     'POST /v1/producer/append': ({ body }) => broker.producerCalls().append({ ...body, block: blockOf(body) }),
     'POST /v1/producer/verify': ({ body }) => broker.producerCalls().verify(body),
     'POST /v1/producer/end': ({ body }) => broker.producerCalls().end(body),
-    'POST /v1/commit': async ({ body }) => {
-      if (body.send.length > 0) await broker.admitRequest()
+    'POST /v1/commit': async ({ body, recheck }) => {
+      if (body.send.length > 0) await broker.admitRequest()?.then(recheck)
       return peer.commit({ send: body.send.map(messageOf), ack: body.ack })
     },
     'GET /v1/schedules': () => peer.schedules.list(),
-    'POST /v1/schedule/add': async ({ body }) => ({
-      id: await peer.schedules.add(messageOf(body.message), body.schedule),
-    }),
+    'POST /v1/schedule/add': async ({ body, request: { apiCaller } }) => {
+      const user = apiCaller.has('administrator') ? undefined : apiCaller.account?.name
+      return { id: await broker.addSchedule(messageOf(body.message), body.schedule, user) }
+    },
     'POST /v1/schedule/cancel': async ({ body }) => ({ isCancelled: await peer.schedules.cancel(body.id) }),
   }
 }

@@ -3,9 +3,9 @@
  */
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import { deadLetterHeaders, earlierPrefix } from '../../../base/message/headers.ts'
+import { deadLetterHeaders, earlierPrefix, withoutProvenance } from '../../../base/message/headers.ts'
 import { expecting } from '../../../base/tasks.ts'
-import type { DeadReason, GroupSettings, PeerId, TopicName } from '../../../base/types.ts'
+import type { DeadReason, GroupSettings, Headers, PeerId, TopicName } from '../../../base/types.ts'
 import type { RecordInput } from '../../../base/wire/body.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Opened } from '../../topic/message.ts'
@@ -64,7 +64,9 @@ export async function moveToDeadLetters(
     earlierPrefix + name,
     value,
   ])
-  const headers = { ...records.headers(at), ...Object.fromEntries(earlier), ...about }
+  const had: Headers = { ...records.headers(at), ...Object.fromEntries(earlier) }
+  // A log keeps every header as the client has sent it, so its headers prove nothing.
+  const headers = { ...(cause.isLog ? withoutProvenance(had) : had), ...about }
   // A record from a Kafka client can have a key that is too large for a dead letter.
   const key = records.key(at)
   const record = { value, key: Buffer.byteLength(key ?? '') > limits.keyBytesMax ? undefined : key, headers }
