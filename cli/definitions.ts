@@ -1,7 +1,14 @@
 /** Reads a file of definitions, and names the line of a definition that is refused. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Document } from 'yaml'
-import { applyDefinitions, GrapevineError, isError, type Peer } from '../node/index.ts'
+import { parseYaml, type YamlFile } from '../node/base/wire/yaml.ts'
+import {
+  applyDefinitions,
+  type DefinitionChange,
+  GrapevineError,
+  isError,
+  type Peer,
+  type UserSummary,
+} from '../node/index.ts'
 import { isJson, parseExactly } from './document.ts'
 import { tell } from './output.ts'
 import { readTextFile } from './text.ts'
@@ -17,12 +24,15 @@ export const definitionsDescription =
 
 /** Applies the file for a peer that starts. Waits for as long as the other peers of a new cluster are missing. */
 export async function applyAtStart(peer: Peer, { definitions, explain }: DefinitionsFile): Promise<void> {
+  const before = new Map((await peer.users.list()).map((user) => [user.name, user]))
   for (;;) {
     try {
       // An object may have been changed since the last start, and that must not keep the peer down.
       const { changes, imported } = await applyDefinitions({ peer, definitions, skipConflicts: true })
       for (const { section, name, reason } of changes) if (reason) tell(`skipped ${name} in ${section}: ${reason}`)
       for (const { what, name, reason } of imported?.skipped ?? []) tell(`skipped ${what} ${name}: ${reason}`)
+      // An operator may have revoked a login since the last start, and must learn that it works again.
+      for (const change of imported ? await importedLogins(peer, before) : changes) tellIfAccess(change)
       return
     } catch (error) {
       if (!isError(error) || !['NoMajority', 'ReadTimeout', 'ConfirmTimeout'].includes(error.code)) throw explain(error)
@@ -32,36 +42,55 @@ export async function applyAtStart(peer: Peer, { definitions, explain }: Definit
   }
 }
 
+const accessNouns: Readonly<Record<string, string>> = {
+  users: 'the user',
+  permissions: 'the permissions of',
+  acls: 'the ACL',
+  tenants: 'the tenant',
+}
+
+function tellIfAccess({ section, action, name, namespace, fields }: DefinitionChange): void {
+  if (accessNouns[section] === undefined || action === 'skip') return
+  const words = [accessNouns[section], name, namespace && `in ${namespace}`, fields && `(${fields.join(', ')})`]
+  tell(`the definitions ${action === 'create' ? 'created' : 'changed'} ${words.filter(Boolean).join(' ')}`)
+}
+
+/** An import of RabbitMQ's definitions only adds users and permissions, and reports only their numbers. */
+async function importedLogins(peer: Peer, before: ReadonlyMap<string, UserSummary>): Promise<DefinitionChange[]> {
+  return (await peer.users.list()).flatMap(({ name, rights }): DefinitionChange[] => {
+    const had = before.get(name)?.rights.map(({ namespace }) => namespace)
+    if (had === undefined) return [{ section: 'users', action: 'create', name }]
+    const added = rights.filter(({ namespace }) => !had.includes(namespace))
+    return added.map(({ namespace }) => ({ section: 'permissions', action: 'create', name, namespace }))
+  })
+}
+
 /** Rejects with `InvalidOption`. */
 export async function readDefinitions(file: string): Promise<DefinitionsFile> {
-  // The YAML parser does not accept a bare CR as a line break.
-  const text = (await readTextFile(file)).replace(/\r\n?/g, '\n')
+  const text = await readTextFile(file)
   const yaml = await import('yaml')
-  const lines = new yaml.LineCounter()
-  let parsed: Document | undefined
+  let parsed: YamlFile | undefined
   const parse = () => {
-    parsed ??= yaml.parseDocument(text, { lineCounter: lines, merge: true })
+    parsed ??= parseYaml(yaml, text, { merge: true, refusal })
     return parsed
   }
   const refusal = (line: number | undefined, why: string, cause?: unknown) =>
     new GrapevineError('InvalidOption', `${file}${line ? `:${line}` : ''}: ${why}`, { option: 'definitions' }, cause)
   const fromYaml = () => {
-    const document = parse()
-    const [broken] = document.errors
-    if (broken !== undefined) throw refusal(broken.linePos?.[0].line, broken.message.split(/ at line |\n/, 1)[0] ?? '')
+    const { document } = parse()
     try {
-      return document.toJS({ maxAliasCount: 10_000 })
+      return document.toJS()
     } catch (error) {
       throw refusal(undefined, (error as Error).message, error)
     }
   }
-  const lineOf = (option: string) => {
-    const document = parse()
+  const lineOfOption = (option: string) => {
+    const { document, lineOf } = parse()
     for (const path = option.split(/[[\].]+/).filter(Boolean); path.length > 0; path.pop()) {
       const parent = document.getIn(path.slice(0, -1), true)
       const pair = yaml.isMap(parent) ? parent.items.find(({ key }) => String(key) === path.at(-1)) : undefined
       const node = pair?.key ?? document.getIn(path, true)
-      if (yaml.isNode(node) && node.range) return lines.linePos(node.range[0]).line
+      if (yaml.isNode(node)) return lineOf(node)
     }
     return undefined
   }
@@ -71,7 +100,7 @@ export async function readDefinitions(file: string): Promise<DefinitionsFile> {
     explain(error) {
       if (!isError(error, 'InvalidOption')) return error
       const option = /→ at (\S+)/.exec(error.message)?.[1] ?? error.data.option
-      return refusal(lineOf(option), error.message, error)
+      return refusal(lineOfOption(option), error.message, error)
     },
   }
 }

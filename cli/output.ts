@@ -1,6 +1,8 @@
 /** Output to stdout and stderr. Control characters are escaped on a terminal, because other peers choose the text. */
 import { styleText } from 'node:util'
 
+export { commandText, shellWord } from '../node/base/wire/shell.ts'
+
 export function paint(format: Parameters<typeof styleText>[0], text: string): string {
   return styleText(format, text, { stream: process.stderr })
 }
@@ -73,12 +75,6 @@ export function brokenPipe(): NodeJS.ErrnoException {
 export function isBrokenPipe(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException
   return code === 'EPIPE' || code === 'ERR_STREAM_DESTROYED'
-}
-
-/** Quotes a path for the shell, for commands that users paste. */
-export function shellWord(path: string): string {
-  if (/^[\w./:-]+$/.test(path)) return path
-  return process.platform === 'win32' ? `"${path}"` : `'${path.replaceAll("'", "'\\''")}'`
 }
 
 export function cellOf(text: string): string {

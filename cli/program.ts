@@ -1,4 +1,5 @@
 import { type Command, CommanderError, Option } from 'commander'
+import { withoutSecrets } from '../node/base/wire/given.ts'
 import { isError, version } from '../node/index.ts'
 import { addApply, addExport } from './command/apply.ts'
 import { addBackup, addRestore } from './command/backup.ts'
@@ -108,7 +109,10 @@ export function grapevine(): Command {
     .version(version, '-V, --version', 'print the version')
     .addHelpText('after', `${examplesOf()}\n${conventions}`)
     .exitOverride()
-    .configureOutput({ writeErr: (text) => process.stderr.write(text) })
+    .configureOutput({
+      writeErr: (text) => process.stderr.write(text),
+      outputError: (text, write) => write(withoutValues(text)),
+    })
   for (const [heading, commands] of Object.entries(sections)) {
     program.commandsGroup(`${heading}:`)
     for (const each of commands) typeof each === 'function' ? each(program) : addNoun(program, each)
@@ -127,6 +131,14 @@ export function grapevine(): Command {
     if (command.optsWithGlobals().quiet) beQuiet()
   })
   return program
+}
+
+/** Commander quotes the argument that it refuses, which may be a password, or the secret of a mistyped option. */
+function withoutValues(error: string): string {
+  return withoutSecrets(error)
+    .replace(/(option '--user [^']*' argument) '.*'( is invalid)/s, '$1$2')
+    .replace(/(unknown option '[^=']*)=.*'/s, "$1'")
+    .replace(/(too many arguments.*? but got \d+):.*/s, '$1.\n')
 }
 
 function addCommonOptions(command: Command): void {
@@ -175,7 +187,7 @@ export async function run(given: string[]): Promise<void> {
 function failed(error: unknown, json: boolean): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2
   if (isBrokenPipe(error)) return 0
-  const message = error instanceof Error ? error.message : String(error)
+  const message = withoutSecrets(error instanceof Error ? error.message : String(error))
   if (!isError(error)) {
     tell(
       json

@@ -86,6 +86,9 @@ const doors = [
   'node/base/ports.ts',
   'node/base/tasks.ts',
   'node/base/wire/file-text.ts',
+  'node/base/wire/given.ts',
+  'node/base/wire/shell.ts',
+  'node/base/wire/yaml.ts',
   'node/create.ts',
   'sim/index.ts',
   'node/cluster/registry/entry.ts',
@@ -203,6 +206,12 @@ test('protocols reach the core through its contract', () => {
       .filter(({ to }) => isFile(to) && ![...openToProtocols, 'gateway'].includes(roomOf(to)))
       .map(({ from, line, to }) => `${from}:${line}: imports ${to}: add what it needs to node/gateway/contract.ts`),
   )
+})
+
+test('protocols ask a guard for permissions', () => {
+  // `jms/names.ts` builds a user, and the topics of SNS are checked by their scope too.
+  const paths = sources.filter((path) => /^node\/gateway\/(?!jms\/names|sns\/)/.test(path))
+  none(search(paths, [[/\b(user|account)\??\.may\(/, 'a scope, or the Guard of node/broker/guard.ts']]))
 })
 
 test('every room of node/ has its place in the table of layers', () => {

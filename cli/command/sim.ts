@@ -5,7 +5,7 @@ import { type Command, Option } from 'commander'
 import { GrapevineError } from '../../node/index.ts'
 import type { FaultKind, Plan, RunResult, Scenario, Violation, Wish, WorkloadKind } from '../../sim/index.ts'
 import { atLeastOne, count } from '../argument.ts'
-import { note, paint, showsProgress, tell, write, writeJson } from '../output.ts'
+import { note, paint, shellWord, showsProgress, tell, write, writeJson } from '../output.ts'
 import { coverageTableOf, jsonOf, type Outcome, tableOf } from '../sim-table.ts'
 import { stopSignal } from '../stop.ts'
 
@@ -259,7 +259,7 @@ function tellFailure(outcome: Outcome, commit: string, options: SimOptions): voi
 function againOf(seed: number, options: SimOptions): string {
   const { peers, seconds, faults, workload, scenario, real, damage, draw } = options
   const given = Object.entries({ scenario, peers, seconds, faults, workload, damage, draw }).flatMap(([name, value]) =>
-    value === undefined ? [] : [` --${name} ${value}`],
+    value === undefined ? [] : [` --${name} ${shellWord(String(value))}`],
   )
   return `grapevine sim --seed ${seed}${real ? ' --real' : ''}${given.join('')}`
 }

@@ -3,7 +3,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import type { Node, YAMLMap } from 'yaml'
+import type { YAMLMap } from 'yaml'
+import { parseYaml } from '../../node/base/wire/yaml.ts'
 import { GrapevineError } from '../../node/index.ts'
 import { textOf } from '../text.ts'
 
@@ -49,22 +50,15 @@ function defaultPath(): string | undefined {
 
 function entriesIn(text: string, path: string): ReadonlyMap<string, Entry> {
   const yaml: typeof import('yaml') = require('yaml')
-  const lines = new yaml.LineCounter()
-  // The YAML parser does not accept a bare CR as a line break.
-  const document = yaml.parseDocument(text.replace(/\r\n?/g, '\n'), { lineCounter: lines })
   const fail = (line: number, why: string) => configError(`${path}:${line}: ${why}`)
-  const [broken] = document.errors
-  if (broken !== undefined) throw fail(broken.linePos?.[0].line ?? 1, broken.message.split(/ at line |\n/, 1)[0] ?? '')
-
-  const lineOf = (node: Node | null) => (node?.range ? lines.linePos(node.range[0]).line : 1)
+  const { document, lineOf } = parseYaml(yaml, text, { refusal: fail })
   const textIn = (node: unknown, name: string, line: number): string => {
     if (yaml.isScalar(node) && typeof node.value === 'string') return node.value
     // Keeps the number as it was written, because 0123 and 1.0 may be names.
     if (yaml.isScalar(node) && typeof node.value === 'number') return node.source ?? String(node.value)
     throw fail(line, `\`${name}\` must be a string, a number, or a list of these`)
   }
-  const entryOf = (given: unknown, name: string, line: number): Entry => {
-    const node = yaml.isAlias(given) ? given.resolve(document) : given
+  const entryOf = (node: unknown, name: string, line: number): Entry => {
     if (yaml.isMap(node)) return { kind: 'section', line, entries: entriesOf(node) }
     if (yaml.isSeq(node)) return { kind: 'texts', line, texts: node.items.map((item) => textIn(item, name, line)) }
     if (yaml.isScalar(node) && typeof node.value === 'boolean') return { kind: 'flag', line, value: node.value }
@@ -74,14 +68,14 @@ function entriesIn(text: string, path: string): ReadonlyMap<string, Entry> {
   const entriesOf = (map: YAMLMap): ReadonlyMap<string, Entry> =>
     new Map(
       map.items.map(({ key, value }) => {
-        const line = lineOf(key as Node)
+        const line = lineOf(key) ?? 1
         const name = textIn(key, 'a key', line)
         return [name, entryOf(value, name, line)]
       }),
     )
   const { contents } = document
   if (contents === null || (yaml.isScalar(contents) && contents.value === null)) return new Map()
-  if (!yaml.isMap(contents)) throw fail(lineOf(contents), 'give each option as `name: value`')
+  if (!yaml.isMap(contents)) throw fail(lineOf(contents) ?? 1, 'give each option as `name: value`')
   return entriesOf(contents)
 }
 

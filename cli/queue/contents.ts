@@ -5,7 +5,7 @@ import { discover, notFound } from '../existing.ts'
 import { reportRedriven } from '../group/records.ts'
 import { jsonLine } from '../json-line.ts'
 import { withPeer } from '../open.ts'
-import { countOf, newline, note, write, writeJson } from '../output.ts'
+import { commandText, countOf, newline, note, write, writeJson } from '../output.ts'
 import { type ByteQueue, isQueue, openQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
 export async function browse(name: string, options: QueueCommandOptions & BrowseOptions): Promise<void> {
@@ -26,7 +26,7 @@ export async function purge(
     // Check before opening the queue, because opening turns a topic into a queue.
     if (!(await discover(async () => (await isQueue(peer, name)) || undefined, stop))) {
       if (!(await peer.topics()).some((topic) => topic.name === name)) throw notFound('queue', name)
-      const sentence = `${name} is a topic, not a queue, so nothing was removed. If it is a queue of an earlier release that has never had a consumer, run \`grapevine queue create ${name}\` first`
+      const sentence = `${name} is a topic, not a queue, so nothing was removed. If it is a queue of an earlier release that has never had a consumer, run ${commandText('queue create', [name])} first`
       throw new GrapevineError('InvalidOption', sentence, { option: 'queue' })
     }
     const queue = await openQueue(peer, name, {})
@@ -58,6 +58,6 @@ async function refuseGroups(peer: Peer, name: string): Promise<void> {
   if (queues.some((queue) => queue.name === name)) return
   const [group] = await peer.groups(name)
   if (group === undefined) return
-  const sentence = `${name} is a topic with groups, not a queue: use \`grapevine group redrive ${name} ${group.name}\` to resend a group's dead letters`
+  const sentence = `${name} is a topic with groups, not a queue: use ${commandText('group redrive', [name, group.name])} to resend a group's dead letters`
   throw new GrapevineError('InvalidOption', sentence, { option: 'queue' })
 }

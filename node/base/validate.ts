@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { GrapevineError } from './errors.ts'
 import { limits } from './limits.ts'
 import type { PublishOptions } from './types.ts'
-import { isOpaque, shown, shownWhole } from './wire/given.ts'
+import { isOpaque, shown, shownWhole, withoutSecrets } from './wire/given.ts'
 
 interface CheckContext {
   /** The name of the option that contains the checked options, such as `retention`. */
@@ -35,7 +35,7 @@ export function checkOptions<S extends z.ZodRawShape>(
 }
 
 export function invalidOption(option: string, problem: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', `option \`${option}\` ${problem}`, { option })
+  return new GrapevineError('InvalidOption', `option \`${option}\` ${withoutSecrets(problem)}`, { option })
 }
 
 export function invalidArgument(option: string, given: unknown, wanted: string): GrapevineError<'InvalidOption'> {

@@ -1,8 +1,11 @@
 /** Turns an envelope into the records to store, after checking permissions and applying the rules of each queue. */
 
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
 import { sendHeaders } from '../base/message/headers.ts'
 import type { Headers, TopicName } from '../base/types.ts'
 import { schedulesTopic } from '../base/wire/topic.ts'
+import { Work } from '../base/wire/work.ts'
 import { routingHeadersOf } from '../messaging/routing/dead-letters.ts'
 import { exchangeDelayMsOf } from '../messaging/routing/delay.ts'
 import type { Route } from '../messaging/routing/routing.ts'
@@ -120,6 +123,7 @@ export class Destinations {
           ...(rank > 0 && { [sendHeaders.rank]: String(rank) }),
           ...dedupHeadersOf(envelope),
         }
+    const work = envelope.isExempt ? undefined : new Work(limits.routingStepsMax, tooHardToRoute)
     if (subject !== undefined) {
       requirePublishable(this.#guard, subject)
       // Others may depend on the binding of a user who has left the namespace, so that binding passes everything.
@@ -127,7 +131,7 @@ export class Destinations {
         const user = this.#parts.users.accounts.find(name)
         return !user?.mayEnter(namespace) || user.may('read', namespace, subject.name)
       }
-      const route = subjects.route(namespace, { subject, headers, expiresMs: envelope.expiresMs }, mayRead)
+      const route = subjects.route(namespace, { subject, headers, expiresMs: envelope.expiresMs }, mayRead, work)
       const own = route.records.map(({ topic: name, key, headers }) => {
         return { name, key, headers, prefix: undefined, overhead: overheadOf(headers), mustAdmit: false }
       })
@@ -142,7 +146,7 @@ export class Destinations {
       }
     }
     const pauseMs = exchange === undefined ? 0 : exchangeDelayMsOf(envelope.headers)
-    const { queues, sendToOthers, delayed } = routing.route({ exchange, namespace, routes }, headers, pauseMs > 0)
+    const { queues, sendToOthers, delayed } = routing.route({ exchange, namespace, routes, work }, headers, pauseMs > 0)
     const targets =
       queues.size === 0 ? [] : this.#targetsOf(queues, isPlain ? envelope : { ...envelope, headers }, delayMs)
     const isFound =
@@ -164,7 +168,9 @@ export class Destinations {
     for (const name of delayed)
       targets.push(this.#scheduled({ ...envelope, exchange: routing.nameOf(name) }, { delayMs: pauseMs }, occurrence))
     // No schema may refuse the message later, so it must fit the queues that it would reach now.
-    const reached = Array.from(routing.route({ exchange, namespace, routes }, headers).queues, (name) => ({ name }))
+    const reached = Array.from(routing.route({ exchange, namespace, routes, work }, headers).queues, (name) => ({
+      name,
+    }))
     return { ...destination, guarded: this.#guardedOf(envelope, reached), isScheduled: true }
   }
 
@@ -206,6 +212,12 @@ export class Destinations {
     requireRoutes(this.#parts, guard, 'write', { exchange, routes })
     return exchange
   }
+}
+
+function tooHardToRoute(): GrapevineError<'RecordTooLarge'> {
+  const sentence = 'the message takes too long to compare with the bindings: use fewer routing keys or shorter headers'
+  const limitBytes = limits.headerBytesMax
+  return new GrapevineError('RecordTooLarge', sentence, { bytes: limitBytes, limitBytes })
 }
 
 export function valueFor({ prefix }: Target, body: Uint8Array): Uint8Array {

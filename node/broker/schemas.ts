@@ -1,5 +1,6 @@
 /** Gives applications and gateways the schemas of a namespace. The module `schema/` is loaded on first use. */
 
+import { sleep } from '../base/async.ts'
 import type { Schemas, TopicName } from '../base/types.ts'
 import { checkNames, checkNamespace, invalidArgument } from '../base/validate.ts'
 import { defaultNamespace, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
@@ -39,9 +40,10 @@ export class MeshSchemas {
     const { logs, met } = this.#parts
     const isRequired = (subject: string) => this.requiredIn(namespace).some(([, each]) => each === subject)
     const toleratesJson = () => this.unmet.tolerate('Avro or Protobuf', 'JSON', jsonWarning)
+    const pause = () => sleep(logs.clock, 0)
     const schemas =
       this.#open.get(namespace) ??
-      new NamespaceSchemas(log, { logs, met, isRequired, toleratesJson, now: () => logs.clock.now() })
+      new NamespaceSchemas(log, { logs, met, isRequired, toleratesJson, pause, now: () => logs.clock.now() })
     // A client can name any number of namespaces, so those without schemas are dropped.
     if (!this.#open.has(namespace) && this.#open.size >= idleMax)
       for (const [name, { journal }] of this.#open) if (!journal.exists) this.#open.delete(name)

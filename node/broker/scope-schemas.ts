@@ -234,8 +234,9 @@ export class ScopeSchemas {
     // A message has the stored name of its topic, which includes the namespace.
     const subject = subjectOf(namespaceOf(String(name)) === this.#guard.namespace ? nameOf(String(name)) : name)
     const decoded: (string | null)[] = []
-    let isFresh = false
+    let [isFresh, chars] = [false, 0]
     for (const { value, headers } of records) {
+      if (chars > limits.schemaDecodedCharsMax) break
       let text = await values.decode(subject, value, headers)
       if (text === null && !isFresh && (framedIdOf(value) ?? headers?.[schemaVersionHeader]) !== undefined) {
         isFresh = true
@@ -243,8 +244,9 @@ export class ScopeSchemas {
         text = await values.decode(subject, value, headers)
       }
       decoded.push(text)
+      chars += text?.length ?? 0
     }
-    return decoded
+    return records.map((_, at) => decoded[at] ?? null)
   }
 
   #sourceOf(definition: SchemaDefinition): Source {

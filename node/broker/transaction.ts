@@ -1,6 +1,9 @@
 /** Routes the messages of a client's transaction, and commits them together with the client's acknowledgements. */
 
+import { GrapevineError } from '../base/errors.ts'
+import { limits } from '../base/limits.ts'
 import type { TopicName } from '../base/types.ts'
+import { Work } from '../base/wire/work.ts'
 import type { CommitAck, Write } from '../messaging/commit/commits.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
 import { isRefusing, noRules } from '../messaging/queue/rules.ts'
@@ -62,6 +65,7 @@ async function route(parts: BrokerParts, guard: Guard, sends: readonly Transacti
   const usual = new Destinations(parts, guard)
   const routed: Routed[] = []
   let isFresh = false
+  const copies: Work = new Work(limits.commitCopiesBytesMax, () => tooManyCopies(copies.steps))
   for (const send of sends) {
     const { envelope } = send
     const destinations = send.guard === undefined ? usual : new Destinations(parts, send.guard)
@@ -73,8 +77,18 @@ async function route(parts: BrokerParts, guard: Guard, sends: readonly Transacti
       isFresh ||= envelope.subject === undefined
     }
     routed.push({ ...send, destination })
+    const { length, 0: first } = destination.targets
+    if (first && !envelope.isExempt)
+      copies.spend((length - 1) * (send.body.length + first.overhead + limits.commitCopyBytes))
+    const pause = routed.length < sends.length ? parts.clock.breathe() : undefined
+    if (pause !== undefined) await pause
   }
   return routed
+}
+
+function tooManyCopies(bytes: number): GrapevineError<'RecordTooLarge'> {
+  const sentence = 'the messages of the transaction go to too many queues: commit fewer messages at a time'
+  return new GrapevineError('RecordTooLarge', sentence, { bytes, limitBytes: limits.commitCopiesBytesMax })
 }
 
 /** Applies the length limits of the queues to the whole transaction. Rejects with `QueueTooLong`. */

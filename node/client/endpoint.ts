@@ -32,9 +32,10 @@ export function endpointOf({ api, token, user, password, ca }: ApiAccess): ApiEn
   const isSecure = isUser && !isLoopback(api.replace(/^\[|\]?:\d+(\/.*)?$/g, ''))
   const url = /^https?:\/\//.test(api) ? api : `${isSecure ? 'https' : 'http'}://${api}`
   if (!URL.canParse(url) || (url !== api && !/:\d+(\/|$)/.test(api)))
-    throw invalid('api', `${JSON.stringify(api)} is not HOST:PORT`)
+    throw invalid('api', `${JSON.stringify(api.replace(/^.*@/s, '…@'))} is not HOST:PORT`)
   return {
-    url: url.replace(/\/+$/, ''),
+    // Errors quote the URL. A login in it has no effect, because `authorization` takes precedence.
+    url: url.replace(/(?<=^https?:\/\/)[^/]*@/, '').replace(/\/+$/, ''),
     // Trim the token, because the token file may end with a newline.
     authorization: isUser
       ? `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`

@@ -37,7 +37,9 @@ function checked(entries: [name: string, password: string][]): Passwords {
   for (const [name, password] of entries) {
     // A name must not contain whitespace, `:`, `,` or `=`. SQS clients send the name in a header that uses these
     // characters as separators.
-    if (!/^[^\s:,=]{1,128}$/.test(name)) throw refusal(`${JSON.stringify(name)} is not a valid user name`)
+    // The text after such a separator may be a password.
+    const shown = JSON.stringify(name.replace(/(?<=[\s:,=]).{4,}/s, '…'))
+    if (!/^[^\s:,=]{1,128}$/.test(name)) throw refusal(`${shown} is not a valid user name`)
     if (typeof password !== 'string' || password === '') throw refusal(`${name} has no password`)
     if (passwords.has(name)) throw refusal(`${name} is listed twice`)
     passwords.set(name, password)

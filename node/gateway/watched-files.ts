@@ -7,6 +7,7 @@ import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { warnOfFailure } from '../base/tasks.ts'
 import { encodingOf } from '../base/wire/file-text.ts'
+import { shellWord } from '../base/wire/shell.ts'
 
 export interface WatchedFilesOptions<T> {
   paths: readonly string[]
@@ -129,7 +130,8 @@ const exposed = new Set<string>()
 
 /** This is no error, because Kubernetes mounts secrets in this way by default. */
 function warnOfExposure(path: string): void {
-  if (!exposed.has(path)) process.emitWarning(`others can read the passwords in ${path}: run \`chmod 600 ${path}\``)
+  if (!exposed.has(path))
+    process.emitWarning(`others can read the passwords in ${path}: run \`chmod 600 ${shellWord(path)}\``)
   exposed.add(path)
 }
 

@@ -2,8 +2,9 @@
 import { isUtf8 } from 'node:buffer'
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { LineCounter, parseDocument } from 'yaml'
+import * as yaml from 'yaml'
 import type { z } from 'zod'
+import { parseYaml } from '../../node/base/wire/yaml.ts'
 import type { Violation } from '../check/judge.ts'
 import type { Plan } from '../plan.ts'
 import type { Stats } from '../stats.ts'
@@ -58,17 +59,13 @@ function textOf(bytes: Buffer, file: string): string {
 }
 
 export function parseScenario(text: string, file = 'scenario'): Scenario {
-  const lines = new LineCounter()
-  // Normalise line endings, because the YAML library does not treat a bare CR as one.
-  const document = parseDocument(text.replace(/\r\n?/g, '\n'), { lineCounter: lines })
-  const lineAt = (offset: number) => lines.linePos(offset).line
-  const [broken] = document.errors
-  if (broken) throw new ScenarioError(file, lineAt(broken.pos[0]), '', `is not YAML: ${broken.message.split('\n')[0]}`)
+  const refusal = (line: number, why: string) => new ScenarioError(file, line, '', `is not YAML: ${why}`)
+  const { document, lineOf: lineAt } = parseYaml(yaml, text, { refusal })
   const lineOf = (path: PropertyKey[]): number => {
     for (let length = path.length; length >= 0; length--) {
       const node = length === 0 ? document.contents : document.getIn(path.slice(0, length), true)
-      const range = (node as { range?: [number, number, number] } | undefined)?.range
-      if (range) return lineAt(range[0])
+      const line = lineAt(node)
+      if (line !== undefined) return line
     }
     return 1
   }

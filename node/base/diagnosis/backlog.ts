@@ -1,6 +1,7 @@
 /** Finds the backlogs that are stuck, and says why and who holds them. */
 import { limits } from '../limits.ts'
 import type { InventoryConsumer, InventoryQueue, InventorySession, InventorySubscription } from '../types.ts'
+import { commandText } from '../wire/shell.ts'
 import type { Facts } from './facts.ts'
 import { durationText, type Finding, many, peerText, risk, wrong } from './finding.ts'
 
@@ -47,7 +48,7 @@ function capped(findings: readonly Finding[]): Finding[] {
 }
 
 const nameText = ({ namespace, name }: Named) => (namespace === '/' ? name : `${name} in namespace ${namespace}`)
-const inNamespace = ({ namespace }: Named) => (namespace === '/' ? '' : ` --namespace ${namespace}`)
+const inNamespace = ({ namespace }: Named) => (namespace === '/' ? [] : ['--namespace', namespace])
 
 function waitingText({
   backlog = 0,
@@ -74,7 +75,7 @@ function stuckQueue(queue: InventoryQueue, holdersOf: HoldersOf): Finding[] {
   const has = `Queue ${nameText(queue)} has ${waitingText(queue)}`
   if (queue.holdsDeadLetters && consumers.length === 0) return []
   if (queue.isPaused)
-    return [risk('queue-paused', `${has}, and is paused.`, `Run \`grapevine queue resume ${storedName}\`.`)]
+    return [risk('queue-paused', `${has}, and is paused.`, `Run ${commandText('queue resume', [storedName])}.`)]
   if (rates.acknowledged > 0) {
     if (rates.stored <= 1.1 * rates.acknowledged) return []
     const says = `${has}. It gets ${rates.stored} messages a second, and its consumers finish ${rates.acknowledged}.`
@@ -85,7 +86,7 @@ function stuckQueue(queue: InventoryQueue, holdersOf: HoldersOf): Finding[] {
       risk(
         'no-consumer',
         `${has}, and no consumer.`,
-        `Start its consumers. If nobody needs the messages, run \`grapevine queue purge ${storedName}\`.`,
+        `Start its consumers. If nobody needs the messages, run ${commandText('queue purge', [storedName])}.`,
       ),
     ]
   if (inFlight === 0)
@@ -114,7 +115,7 @@ function lengthFindings(queue: InventoryQueue): Finding[] {
     risk(
       'queue-full',
       says,
-      `Start more consumers, or raise the limit with \`grapevine queue set ${queue.storedName} --max-length N\`.`,
+      `Start more consumers, or raise the limit with ${commandText('queue set', [queue.storedName], '--max-length', 'N')}.`,
     ),
   ]
 }
@@ -128,7 +129,7 @@ export function deadLetterFinding(queue: string, deadLetterQueue: string, count:
   return risk(
     'dead-letters',
     `Queue ${queue} has ${many(count, 'dead letter')}.`,
-    `Inspect the dead letters with \`grapevine sub ${deadLetterQueue} --from earliest --json\`. Fix the cause, then move them back to the queue with \`grapevine queue redrive ${queue}\`.`,
+    `Inspect the dead letters with ${commandText('sub', [deadLetterQueue], '--from', 'earliest', '--json')}. Fix the cause, then move them back to the queue with ${commandText('queue redrive', [queue])}.`,
   )
 }
 
@@ -142,7 +143,7 @@ export function unattendedFinding(group: string, topic: string, lag: number): Fi
   return wrong(
     'nobody-works',
     `Group ${group} on topic ${topic} has no consumer, and ${lag} ${lag === 1 ? 'record is' : 'records are'} waiting.`,
-    `Start a consumer, for example with \`grapevine consume ${topic} --group ${group}\`.`,
+    `Start a consumer, for example with ${commandText('consume', [topic], '--group', group)}.`,
   )
 }
 
@@ -167,6 +168,6 @@ function stuckSession(session: InventorySession): Finding[] {
   const { name, offlineMs, expiresAt } = session
   if (offlineMs === undefined || expiresAt !== undefined) return []
   const says = `Session ${nameText(session)} has ${waitingText(session)}. It has been offline for ${durationText(offlineMs)}, and never expires.`
-  const remedy = `Reconnect its client, or run \`grapevine subject unsubscribe ${name}${inNamespace(session)}\`. --mqtt-session-expiry ends such sessions by itself.`
+  const remedy = `Reconnect its client, or run ${commandText('subject unsubscribe', [name], ...inNamespace(session))}. --mqtt-session-expiry ends such sessions by itself.`
   return [risk('session-abandoned', says, remedy)]
 }

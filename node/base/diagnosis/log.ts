@@ -1,4 +1,5 @@
 import type { LogPartition } from '../types.ts'
+import { commandText } from '../wire/shell.ts'
 import type { Facts } from './facts.ts'
 import { type Finding, peerText, wrong } from './finding.ts'
 
@@ -36,7 +37,7 @@ export function supersededFindings({ logs = [] }: Facts): Finding[] {
       wrong(
         'log-superseded',
         `Two separate clusters each created log ${name.split('@')[0]}. The records of the newer log are now in ${name}, where consumers do not see them.`,
-        `Copy the records that you need from \`grapevine log read ${name} --from earliest\`, and then run \`grapevine log delete ${name}\`.`,
+        `Copy the records that you need from ${commandText('log read', [name], '--from', 'earliest')}, and then run ${commandText('log delete', [name])}.`,
       ),
     )
 }

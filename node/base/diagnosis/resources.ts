@@ -1,5 +1,6 @@
 /** Finds what has run out or will soon run out or expire, on any peer. The alert rules use the same thresholds. */
 import type { InventoryPeer, InventoryQuota } from '../types.ts'
+import { commandText } from '../wire/shell.ts'
 import type { Facts } from './facts.ts'
 import { bytesText, durationText, type Finding, peerText, risk, wrong } from './finding.ts'
 
@@ -87,7 +88,7 @@ function quotaFindings({ kind, name, limit, used, max }: InventoryQuota): Findin
     maxStorageBytes: ['storage', bytesText],
   }[limit] as [string, typeof bytesText]
   const uses = `The ${kind} ${name} uses ${textOf(used)} of its quota of ${textOf(max)} for ${what}.`
-  const remedy = `Remove what it no longer needs, or raise the quota with \`grapevine ${kind} set ${name}\`.`
+  const remedy = `Remove what it no longer needs, or raise the quota with ${commandText(`${kind} set`, [name])}.`
   if (used < max) return [risk('quota-nearly-reached', uses, remedy)]
   return [
     limit === 'maxStorageBytes'

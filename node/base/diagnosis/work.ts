@@ -1,3 +1,4 @@
+import { commandText } from '../wire/shell.ts'
 import { deadLetterFinding, unattendedFinding } from './backlog.ts'
 import type { Facts } from './facts.ts'
 import { type Finding, many, risk } from './finding.ts'
@@ -25,5 +26,11 @@ function classicFindings(names: readonly string[]): Finding[] {
   if (names.length === 0) return []
   const listed = `${names.slice(0, 10).join(', ')}${names.length > 10 ? ` and ${names.length - 10} more` : ''}`
   const says = `These quorum or FIFO queues are on the classic engine, which delivers on both sides of a network partition: ${listed}.`
-  return [risk('classic-quorum', says, `Move each of them to a log, as in \`grapevine queue migrate ${names[0]}\`.`)]
+  return [
+    risk(
+      'classic-quorum',
+      says,
+      `Move each of them to a log, as in ${commandText('queue migrate', names.slice(0, 1))}.`,
+    ),
+  ]
 }

@@ -4,6 +4,12 @@ import { MiB, second } from './units.ts'
 export const commitLimits = {
   /** A larger commit is split into several records of the journal. */
   commitPartBytes: 1 * MiB,
+  /**
+   * The memory for the further copies of a commit's messages that go to several queues. Each copy counts as its size
+   * plus `commitCopyBytes`. A commit that needs more is refused with `RecordTooLarge`. Guess.
+   */
+  commitCopiesBytesMax: 512 * MiB,
+  commitCopyBytes: 2_048,
   /** How long a peer keeps the parts of a commit whose other parts have not arrived. */
   commitPartsMs: 600 * second,
   /** How often a peer checks the journal's unfinished commits, and how long it collects its own finished commits. */

@@ -138,6 +138,8 @@ export const gatewayLimits = {
    */
   patternCharsMax: 2_048,
   patternStatesMax: 4_096,
+  /** The states that a client's pattern may visit to search a list of names, in about a second. More is refused. */
+  patternStepsMax: 10_000_000,
   /** A user's permission may be longer than other patterns, because each of Kafka's ACLs adds a name to it. */
   permissionCharsMax: 24_000,
   /** Match results that a permission pattern caches. A full cache is cleared. */
@@ -279,6 +281,13 @@ export const gatewayLimits = {
   amqpCachedBytesMax: 2 * KiB,
   /** How many exchanges, queues and bindings an import of definitions creates concurrently. */
   importedAtOnce: 32,
+  /**
+   * The data that the aliases of a YAML file stand for, and how deeply one anchor may nest. Each value counts as its
+   * text plus `yamlNodeBytes`. A file beyond a limit is refused. 10,000 queues with ten shared settings need 8 MiB.
+   */
+  yamlAliasBytesMax: 16 * MiB,
+  yamlAliasDepthMax: 64,
+  yamlNodeBytes: 32,
   /**
    * The total size of the messages that one request to RabbitMQ's management API returns. The rest stay in the queue.
    */

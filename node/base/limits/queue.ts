@@ -100,6 +100,11 @@ export const queueLimits = {
    */
   fanOutBytesMax: 16 * MiB,
   /**
+   * The steps for routing one message of a client. A step compares one routing key, or a few characters of a header,
+   * with one binding. A message that needs more is refused with `RecordTooLarge`. Guess: about half a second.
+   */
+  routingStepsMax: 5_000_000,
+  /**
    * To prevent starvation, one in this many deliveries is the longest-waiting message, whatever its priority (guess).
    */
   queueFairEvery: 10,

@@ -27,6 +27,14 @@ export const schemaLimits = {
    * or one character against one state of a pattern. This many steps take about a second at worst.
    */
   schemaStepsMax: 10_000_000,
+  /**
+   * A value may take `schemaByteSteps` for each of its bytes. When the steps beyond that add up to `schemaTurnSteps`,
+   * further values wait for the next turn of the event loop, so that a batch cannot stop the peer. Guess.
+   */
+  schemaByteSteps: 4,
+  schemaTurnSteps: 500_000,
+  /** The JSON text that one call of `decode` returns. Further values are returned as null. */
+  schemaDecodedCharsMax: 64 * MiB,
   /** How deeply a value may nest, which protects the stack. */
   schemaDepthMax: 200,
   /** The reasons that are listed when a schema is incompatible. */

@@ -19,6 +19,8 @@ export const snsLimits = {
   snsFilterCombinationsMax: 150,
   /** The `*` characters in one wildcard pattern, as at Amazon. */
   snsFilterWildcardsMax: 3,
+  /** The steps for all filter policies and messages of one request. A step compares one short value. */
+  snsFilterStepsMax: 10_000_000,
   /** The tags of a topic, as at Amazon. */
   snsTagsMax: 50,
   /** The topics or subscriptions in one page of a list, as at Amazon. */

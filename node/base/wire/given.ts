@@ -50,3 +50,8 @@ export function isOpaque(value: object): boolean {
 function tagOf(value: object): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1)
 }
+
+/** Hides invites and the passwords of URLs, which reach error messages when a user puts them in the wrong place. */
+export function withoutSecrets(text: string): string {
+  return text.replace(/(gv\d-|eyJhIjpb)[\w-]{16,}/gi, '$1…').replace(/(:\/\/[^\s/:@]{0,255}:)\S{1,1024}@/g, '$1…@')
+}

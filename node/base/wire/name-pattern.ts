@@ -8,6 +8,7 @@
  */
 import { limits } from '../limits.ts'
 import { type Expression, parsePattern } from './pattern-syntax.ts'
+import { Work } from './work.ts'
 
 type State =
   | { readonly type: 'char'; readonly matches: (char: string) => boolean; readonly next: State }
@@ -17,6 +18,11 @@ type State =
   | { readonly type: 'match' }
 
 const match: State = { type: 'match' }
+
+/** Returns the budget for searching a list of names with the patterns of one request. */
+export function patternWork(refusal: (why: string) => Error): Work {
+  return new Work(limits.patternStepsMax, () => refusal('the pattern is too complex for this many names: simplify it'))
+}
 
 export class NamePattern {
   readonly text: string
@@ -31,12 +37,13 @@ export class NamePattern {
     this.#start = this.#compile(parsePattern(text), match)
   }
 
-  matches(name: string): boolean {
+  /** Pass `work` if a client has chosen the pattern and there are many names. */
+  matches(name: string, work?: Work): boolean {
     if (this.text === '.*') return true
     if (this.text === '') return false
     let answer = this.#answers.get(name)
     if (answer !== undefined) return answer
-    answer = beginnings(this.#start, name, new Map()).includes(1)
+    answer = beginnings(this.#start, name, new Map(), work).includes(1)
     if (this.#answers.size >= limits.patternAnswersMax) this.#answers.clear()
     this.#answers.set(name, answer)
     return answer
@@ -75,7 +82,7 @@ export class NamePattern {
 }
 
 /** Returns an array with a 1 at each position of `name` where a match begins. `known` caches lookahead results. */
-function beginnings(start: State, name: string, known: Map<State, Uint8Array>): Uint8Array {
+function beginnings(start: State, name: string, known: Map<State, Uint8Array>, work?: Work): Uint8Array {
   const found = known.get(start) ?? new Uint8Array(name.length + 1)
   if (known.has(start)) return found
   let open: State[] = []
@@ -91,8 +98,9 @@ function beginnings(start: State, name: string, known: Map<State, Uint8Array>): 
         if (at > 0 && state.matches(name.charAt(at - 1))) further.push(state.next)
       } else if (state.type === 'position') {
         if (state.holds(name, at)) open.push(state.next)
-      } else if ((beginnings(state.start, name, known)[at] === 1) !== state.isNegated) open.push(state.next)
+      } else if ((beginnings(state.start, name, known, work)[at] === 1) !== state.isNegated) open.push(state.next)
     }
+    work?.spend(seen.size)
     open = further
   }
   known.set(start, found)

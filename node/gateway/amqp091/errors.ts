@@ -44,7 +44,8 @@ export function amqpErrorOf(error: unknown): AmqpError {
     return new AmqpError('PRECONDITION_FAILED', message)
   if (isError(error, 'RegistryFull') || isError(error, 'QueueTooLong') || isError(error, 'TransactionAborted'))
     return new AmqpError('PRECONDITION_FAILED', message)
-  if (isError(error, 'SchemaViolation')) return new AmqpError('PRECONDITION_FAILED', message)
+  if (isError(error, 'SchemaViolation') || isError(error, 'RecordTooLarge'))
+    return new AmqpError('PRECONDITION_FAILED', message)
   // RabbitMQ also replies with NOT_FOUND while the node that hosts a queue is down.
   if (isError(error, 'RequestTimeout') || isError(error, 'NoExchange')) return new AmqpError('NOT_FOUND', message)
   if (isError(error, 'PeerClosed')) return new AmqpError('CONNECTION_FORCED', 'the peer is closed')

@@ -1,7 +1,7 @@
 /** The requests of idempotent and transactional producers, and the requests that inspect them. */
 
 import { limits } from '../../base/limits.ts'
-import { NamePattern } from '../../base/wire/name-pattern.ts'
+import { NamePattern, patternWork } from '../../base/wire/name-pattern.ts'
 import type { TransactionSummary } from '../../broker/coordinator.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator, type Replacements } from './errors.ts'
 import { byTopic } from './member-data.ts'
@@ -188,10 +188,15 @@ export const transactionHandlers: Handlers<
   listTransactions: ({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }, { session }) =>
     attempt(async () => {
       const pattern = patternOf(transactionalIdPattern || '.*')
+      const work = patternWork((why) => fail('INVALID_REGULAR_EXPRESSION', why))
       const now = session.scope.clock.now()
       const [wantedStates, wantedProducers] = [new Set(stateFilters), new Set(producerIdFilters)]
       const transactionStates = (await ifCoordinator(session, await session.scope.coordinator.transactions()))
-        .filter(({ id, startedAt }) => pattern.matches(id) && (durationFilter < 0 || now - startedAt > durationFilter))
+        .filter(
+          ({ id, startedAt }) =>
+            (!transactionalIdPattern || pattern.matches(id, work)) &&
+            (durationFilter < 0 || now - startedAt > durationFilter),
+        )
         .map(summaryOf)
         .filter(({ transactionState }) => wantedStates.size === 0 || wantedStates.has(transactionState))
         .filter(({ producerId }) => wantedProducers.size === 0 || wantedProducers.has(producerId))

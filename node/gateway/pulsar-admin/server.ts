@@ -47,7 +47,7 @@ export interface PulsarAdminServer extends AsyncDisposable {
 }
 
 const routesIn = (domain: string) => ({ ...topicRoutes(domain), ...subscriptionRoutes(domain), ...statsRoutes(domain) })
-const routes = Object.entries({
+export const routes = Object.entries({
   ...clusterRoutes,
   ...tenantRoutes,
   ...namespaceRoutes,

@@ -1,8 +1,9 @@
 /** Tells a client's pattern consumers about new and deleted topics, so that they need not poll for them. */
 import { limits } from '../../base/limits.ts'
 import { crc32c } from '../../base/wire/block.ts'
-import { NamePattern } from '../../base/wire/name-pattern.ts'
+import { NamePattern, patternWork } from '../../base/wire/name-pattern.ts'
 import type { Long } from '../../base/wire/pulsar-fields.ts'
+import type { Work } from '../../base/wire/work.ts'
 import type { Timer } from '../contract.ts'
 import { fail } from './errors.ts'
 import type { Command } from './frames.ts'
@@ -40,7 +41,7 @@ export class Watchers {
     this.#stopListening ??= topics.onChange(watcher.namespace, () => this.#updateSoon())
     try {
       await topics.requireNamespace(watcher.namespace)
-      const matching = this.#matching(watcher)
+      const matching = this.#matching(watcher, newWork())
       watcher.known = new Set(matching)
       send('watchResponse', { requestId, watcherId, topics: matching, hash: hashOf(matching) })
     } catch (error) {
@@ -67,18 +68,19 @@ export class Watchers {
       this.#timer = undefined
       this.#updatedAt = clock.now()
       try {
-        for (const [watcherId, watcher] of this.#watchers) this.#update(watcherId, watcher)
+        const work = newWork()
+        for (const [watcherId, watcher] of this.#watchers) this.#update(watcherId, watcher, work)
       } catch (error) {
-        // The user has lost the namespace. The client connects again, and then gets the error.
+        // The user has lost the namespace, or the patterns take too long. The client connects again.
         this.#session.client.force(Object(error).message)
       }
     })
   }
 
-  #update(watcherId: Long, watcher: Watcher): void {
+  #update(watcherId: Long, watcher: Watcher, work: Work): void {
     const { known } = watcher
     if (known === undefined) return
-    const matching = this.#matching(watcher)
+    const matching = this.#matching(watcher, work)
     const current = new Set(matching)
     const added = matching.filter((name) => !known.has(name))
     const deleted = [...known].filter((name) => !current.has(name))
@@ -88,10 +90,14 @@ export class Watchers {
   }
 
   /** A partition matches if its topic does. */
-  #matching({ namespace, pattern }: Watcher): string[] {
-    const matches = (name: string) => pattern.matches((splitPartition(name)?.base ?? name).slice(scheme.length))
+  #matching({ namespace, pattern }: Watcher, work: Work): string[] {
+    const matches = (name: string) => pattern.matches((splitPartition(name)?.base ?? name).slice(scheme.length), work)
     return this.#session.topics.known(namespace).filter((name) => name.startsWith(scheme) && matches(name))
   }
+}
+
+function newWork(): Work {
+  return patternWork((why) => fail('NotAllowedError', why))
 }
 
 /** As in Pulsar, a pattern must match the whole name, and its scheme is ignored. */

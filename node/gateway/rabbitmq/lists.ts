@@ -1,5 +1,5 @@
 /** Sorts, filters and pages the answers of the management API, and selects their columns. */
-import { NamePattern } from '../../base/wire/name-pattern.ts'
+import { NamePattern, patternWork } from '../../base/wire/name-pattern.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { queryParameters } from '../amqp091/options.ts'
 
@@ -37,7 +37,8 @@ function filterOf(text: string, isPattern: boolean): (name: string) => boolean {
   try {
     // RabbitMQ ignores the case. An escape such as `\D` must keep its own.
     const pattern = new NamePattern(text.replace(/\\.|[A-Z]/g, (part) => (part.length > 1 ? part : part.toLowerCase())))
-    return (name) => pattern.matches(name.toLowerCase())
+    const work = patternWork((why) => new AmqpError('PRECONDITION_FAILED', why))
+    return (name) => pattern.matches(name.toLowerCase(), work)
   } catch (error) {
     throw new AmqpError('PRECONDITION_FAILED', `the pattern in name cannot be used: ${(error as Error).message}`)
   }

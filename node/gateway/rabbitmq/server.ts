@@ -26,7 +26,7 @@ import { Served } from '../served.ts'
 import { addClusterRoutes } from './cluster-routes.ts'
 import { addConnectionRoutes } from './connections.ts'
 import { tagsOf } from './parameters.ts'
-import { type Caller, hasRole, routerOf } from './router.ts'
+import { type Caller, hasRole, routerOf, type Router } from './router.ts'
 import { addRoutes } from './routes.ts'
 import { addUserRoutes } from './user-routes.ts'
 import { addVhostRoutes } from './vhost-routes.ts'
@@ -88,9 +88,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   app.setNotFoundHandler(async (_request, reply) => {
     await reply.code(404).send({ error: 'Object Not Found', reason: 'Not Found' })
   })
-  const router = routerOf(app, peer)
-  for (const add of [addRoutes, addConnectionRoutes, addVhostRoutes, addUserRoutes]) add(router)
-  addClusterRoutes(router, access)
+  addAllRoutes(routerOf(app, peer), access)
   const close = async () => {
     served.close()
     access.close()
@@ -109,6 +107,11 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
   served.open(endpoint, access)
   return { address, endpoint, close, [Symbol.asyncDispose]: close }
+}
+
+export function addAllRoutes(router: Router, access: Access): void {
+  for (const add of [addRoutes, addConnectionRoutes, addVhostRoutes, addUserRoutes]) add(router)
+  addClusterRoutes(router, access)
 }
 
 /** Authenticates a request. Rejects with `AmqpError`. */

@@ -22,7 +22,7 @@ type Call = Request & { readonly subject: string; readonly number: string | unde
 const formats = { AVRO: 'avro', JSON: 'json', PROTOBUF: 'protobuf' } as const
 const ownContext = /^:[*.]:/
 
-const routes: Readonly<Record<string, (call: Call) => unknown>> = {
+export const routes: Readonly<Record<string, (call: Call) => unknown>> = {
   'GET ': () => ({}),
   'POST ': () => ({}),
   'GET contexts': () => ['.'],

@@ -1,5 +1,5 @@
-/** Parses one condition of a filter policy, such as `"red"` or `{"numeric": [">", 0]}`, into a test of one value. */
-import { BlockList, isIP } from 'node:net'
+/** Parses one condition of a filter policy, such as `{"numeric": [">", 0]}`, into a test of one value. */
+import { isIP } from 'node:net'
 import { limits } from '../../base/limits.ts'
 import { isObject } from '../sqs/input.ts'
 import { invalid, type SnsError } from './error.ts'
@@ -27,8 +27,7 @@ export function isOperator(name: string): boolean {
 }
 
 export function conditionOf(given: unknown): Condition {
-  if (Array.isArray(given)) throw badPolicy('Match value must be String, number, true, false, or null')
-  if (!isObject(given)) return (value) => value === given
+  if (!isObject(given)) throw badPolicy('Match value must be String, number, true, false, or null')
   const [name, operand] = onlyEntryOf(given)
   const operator = operators.get(name)
   if (operator === undefined) throw badPolicy(`Unrecognized match type ${name}`)
@@ -106,9 +105,30 @@ function cidr(operand: unknown): Condition {
   const version = address.includes('%') ? 0 : isIP(address)
   if (version === 0) throw badPolicy(`Nonstandard IP address: ${address}`)
   if (Number(bits) > (version === 4 ? 32 : 128)) throw badPolicy('Malformed CIDR, too many mask bits')
-  const [subnet, family] = [new BlockList(), version === 4 ? ('ipv4' as const) : ('ipv6' as const)]
-  subnet.addSubnet(address, Number(bits), family)
-  return (value) => typeof value === 'string' && isIP(value) === version && subnet.check(value, family)
+  const size = 1n << BigInt((version === 4 ? 32 : 128) - Number(bits))
+  const first = (addressOf(address).number / size) * size
+  const end = first + size
+  return (value) => {
+    const its = typeof value === 'string' ? addressOf(value) : undefined
+    return its?.version === version && its.number >= first && its.number < end
+  }
+}
+
+/** A policy compares one value with many subnets, so the last address is remembered. */
+let lastAddress = { text: '', version: 0, number: 0n }
+
+function addressOf(text: string): typeof lastAddress {
+  if (text === lastAddress.text) return lastAddress
+  const version = isIP(text)
+  lastAddress = { text, version, number: version === 0 ? 0n : BigInt(`0x${hexOf(text.replace(/%.*/s, ''))}`) }
+  return lastAddress
+}
+
+function hexOf(address: string): string {
+  const ofGroup = (group: string) =>
+    group.includes('.') ? Buffer.from(group.split('.').map(Number)).toString('hex') : group.padStart(4, '0')
+  const [head = '', tail] = address.split('::').map((half) => half.split(':').filter(Boolean).map(ofGroup).join(''))
+  return tail === undefined ? head : head.padEnd(32 - tail.length, '0') + tail
 }
 
 const comparisons = new Map<unknown, (value: number, bound: number) => boolean>([

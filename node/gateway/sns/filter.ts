@@ -4,12 +4,13 @@
  */
 import { limits } from '../../base/limits.ts'
 import { jsonOf } from '../../base/wire/json.ts'
+import { Work } from '../../base/wire/work.ts'
 import { type Input, isObject } from '../sqs/input.ts'
 import { badPolicy, conditionOf, isOperator } from './condition.ts'
 import { invalid } from './error.ts'
 import { Fields } from './fields.ts'
 
-export type Filter = (fields: Fields) => boolean
+export type Filter = (fields: Fields, work?: Work) => boolean
 
 interface Part {
   matches: Filter
@@ -27,6 +28,15 @@ interface Level {
 
 const nothing = new Fields([], true)
 const tooComplex = 'Filter policy is too complex'
+
+/** The steps for looking up a key and for parsing an address, and the characters of a value that count as one step. */
+const [keySteps, addressSteps, stepChars] = [4, 50, 32]
+
+/** Returns the budget for the filters of one request. Spending more throws `InvalidParameter`. */
+export function filterWork(): Work {
+  const sentence = 'Message Reason: It has too many values for the filter policies of the topic. Send fewer values.'
+  return new Work(limits.snsFilterStepsMax, () => invalid(sentence))
+}
 
 /** Throws `InvalidParameter` if the policy is invalid or exceeds a limit. */
 export function filterOf(text: string, isForBody: boolean): Filter {
@@ -46,7 +56,7 @@ function allOf(policy: Input, level: Level): Part {
   const parts = Object.entries(policy).map(([key, value]) => partOf(key, value, level))
   if (parts.length === 0) throw badPolicy('Empty objects are not allowed')
   return {
-    matches: (fields) => parts.every(({ matches }) => matches(fields)),
+    matches: (fields, work) => parts.every(({ matches }) => matches(fields, work)),
     keys: parts.reduce((sum, { keys }) => sum + keys, 0),
     combinations: parts.reduce((product, { combinations }) => product * combinations, 1),
   }
@@ -73,25 +83,32 @@ function isBranches(value: unknown): value is Input[] {
 
 function anyOf(branches: readonly Part[]): Part {
   return {
-    matches: (fields) => branches.some(({ matches }) => matches(fields)),
+    matches: (fields, work) => branches.some(({ matches }) => matches(fields, work)),
     keys: Math.max(...branches.map(({ keys }) => keys)),
     combinations: branches.reduce((sum, { combinations }) => sum + combinations, 0),
   }
 }
 
 function inside(key: string, part: Part): Part {
-  const matches: Filter = (fields) => {
+  const matches: Filter = (fields, work) => {
+    work?.spend(keySteps)
     const { objects } = fields.get(key)
-    return objects.length === 0 ? part.matches(nothing) : objects.some(part.matches)
+    return objects.length === 0 ? part.matches(nothing, work) : objects.some((each) => part.matches(each, work))
   }
   return { ...part, matches }
 }
 
 function leafOf(key: string, given: readonly unknown[], { depth }: Level): Part {
   if (given.length === 0) throw badPolicy('Empty arrays are not allowed')
-  const conditions = given.map(conditionOf)
-  const isWanted = (value: unknown) => conditions.some((condition) => condition(value))
-  const matches: Filter = (fields) => {
+  const isExact = (each: unknown) => typeof each !== 'object' || each === null
+  const [exact, conditions] = [new Set(given.filter(isExact)), given.filter((each) => !isExact(each)).map(conditionOf)]
+  const valueSteps = given.some((each) => isObject(each) && 'cidr' in each) ? addressSteps : 1
+  const matches: Filter = (fields, work) => {
+    const isWanted = (value: unknown) => {
+      work?.spend(valueSteps + conditions.length * (1 + (typeof value === 'string' ? value.length / stepChars : 0)))
+      return exact.has(value) || conditions.some((condition) => condition(value))
+    }
+    work?.spend(keySteps)
     const { values } = fields.get(key)
     return values.length === 0 ? isWanted(undefined) : values.some(isWanted)
   }

@@ -1,5 +1,6 @@
 /** One published message, and the form in which each subscription's queue gets it. */
 import { hash } from 'node:crypto'
+import type { Work } from '../../base/wire/work.ts'
 import { checkCharacters } from '../sqs/message-attributes.ts'
 import { isFifoName } from '../sqs/name.ts'
 import type { Outgoing } from '../sqs/send.ts'
@@ -31,6 +32,7 @@ const noSignature = Buffer.from('unsigned').toString('base64')
 export class Notification {
   readonly #message: Published
   readonly #origin: Origin
+  readonly #chosen = new Set<string>()
   readonly #fields = new Map<boolean, Fields | undefined>()
 
   constructor(message: Published, origin: Origin) {
@@ -42,7 +44,16 @@ export class Notification {
     return this.#message.bytes
   }
 
-  isFor(subscription: Subscription): boolean {
+  /** Applies the filter policies. Throws `InvalidParameter` if that takes more than the request's `work`. */
+  choose(subscriptions: readonly Subscription[], work: Work): void {
+    for (const each of subscriptions) if (this.#matches(each, work)) this.#chosen.add(each.id)
+  }
+
+  isFor({ id }: Subscription): boolean {
+    return this.#chosen.has(id)
+  }
+
+  #matches(subscription: Subscription, work: Work): boolean {
     const { FilterPolicy, FilterPolicyScope } = subscription.attributes
     if (FilterPolicy === undefined) return true
     const isForBody = FilterPolicyScope === 'MessageBody'
@@ -52,7 +63,7 @@ export class Notification {
     if (!this.#fields.has(isForBody))
       this.#fields.set(isForBody, isForBody ? bodyFields(body) : attributeFields(attributes))
     const fields = this.#fields.get(isForBody)
-    return fields !== undefined && filter(fields)
+    return fields !== undefined && filter(fields, work)
   }
 
   outgoingFor({ id, queue, attributes: { RawMessageDelivery } }: Subscription): Outgoing {

@@ -11,6 +11,7 @@ import { nextSequence } from '../sqs/send.ts'
 import type { Call, PublishedIds } from './call.ts'
 import { invalid, SnsError } from './error.ts'
 import { fanOut } from './fan-out.ts'
+import { filterWork } from './filter.ts'
 import { type Message, messageIn } from './message.ts'
 import { Notification } from './notification.ts'
 import { subscriptionsOf } from './subscription.ts'
@@ -88,6 +89,9 @@ async function publishAll(
     const ids = { MessageId: randomUUID(), ...(topic.isFifo && { SequenceNumber: nextSequence() }) }
     return { ids, dedupKey, notification: new Notification({ ...message, ids, dedupKey }, origin) }
   })
+  // All filters run before the first send, so that a refused request reaches no queue.
+  const work = filterWork()
+  for (const { notification } of planned) notification?.choose(subscriptions, work)
   const failures = await fanOut(
     call,
     subscriptions,

@@ -25,7 +25,7 @@ import { listTagsForResource, tagResource, untagResource } from './tags.ts'
 import { createTopic, deleteTopic, getTopicAttributes, listTopics, setTopicAttributes } from './topic-actions.ts'
 import { answerOf, errorAnswerOf, neededText } from './wire.ts'
 
-const actions: ReadonlyMap<string, Action> = new Map(
+export const actions: ReadonlyMap<string, Action> = new Map(
   Object.entries({
     CreateTopic: createTopic,
     DeleteTopic: deleteTopic,

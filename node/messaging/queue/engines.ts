@@ -8,6 +8,7 @@ import type { GroupSettings, QueueEngineName, TopicName } from '../../base/types
 import { invalidOption } from '../../base/validate.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { forwardingQueue, namespaceOf } from '../../base/wire/namespace.ts'
+import { commandText } from '../../base/wire/shell.ts'
 import { type EntryKind, invalidValue } from '../../cluster/registry/kind.ts'
 import { type GroupChange, requestedChanges } from '../group/settings.ts'
 import type { LogEngine } from './backend.ts'
@@ -97,7 +98,10 @@ export class Engines {
       await this.#options.met()
       if (!this.needsLog(name, wanted)) return
       if (this.#catalog.has(name))
-        throw invalidOption('engine', `is log, but ${name} is a classic queue: run \`grapevine queue migrate ${name}\``)
+        throw invalidOption(
+          'engine',
+          `is log, but ${name} is a classic queue: run ${commandText('queue migrate', [name])}`,
+        )
       this.#requireSupport()
       await this.prepare(name, wanted)
       await this.#catalog.changeOptions(name, asked)

@@ -2,6 +2,7 @@
 
 import { applicationProperty, type Property } from '../../base/message/properties.ts'
 import type { ExchangeType, Headers } from '../../base/types.ts'
+import type { Work } from '../../base/wire/work.ts'
 import { hashText, mix } from '../group/membership/slots.ts'
 import type { Binding } from './entries.ts'
 import { TopicTrie } from './topic-trie.ts'
@@ -11,6 +12,7 @@ export interface Routable {
   /** The value that a consistent-hash exchange hashes to choose a binding. */
   key: string
   headers: Headers
+  work?: Work | undefined
 }
 
 export interface Matcher {
@@ -78,8 +80,8 @@ class TopicMatcher implements Matcher {
     this.#trie.remove(binding.route, binding)
   }
 
-  match({ route }: Routable, found: Set<Binding>): void {
-    this.#trie.match(route, found)
+  match({ route, work }: Routable, found: Set<Binding>): void {
+    this.#trie.match(route, found, work)
   }
 }
 
@@ -127,7 +129,8 @@ class HashMatcher implements Matcher {
     this.#bindings.delete(binding)
   }
 
-  match({ key }: Routable, found: Set<Binding>): void {
+  match({ key, work }: Routable, found: Set<Binding>): void {
+    work?.spend(this.#bindings.size + key.length)
     const hash = hashText(key)
     let best: Binding | undefined
     let bestDraw = Number.POSITIVE_INFINITY

@@ -24,6 +24,7 @@ import type {
 import { invalidOption } from '../../base/validate.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
+import type { Work } from '../../base/wire/work.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
@@ -174,9 +175,9 @@ export class Routing {
    * Returns the queues that receive a message, without duplicates. Pass the headers in the form in which they are
    * stored.
    */
-  route({ exchange, namespace, routes }: Address, headers: Headers, hasDelay = false): Route {
+  route({ exchange, namespace, routes, work }: Address, headers: Headers, hasDelay = false): Route {
     if (exchange === undefined) return this.#routeByName(namespace, routes)
-    const routables = routes.map((route) => ({ route, key: route, headers }))
+    const routables = routes.map((route) => ({ route, key: route, headers, work }))
     const { queues, temporary, delayed } = this.#table.route(exchange, routables, hasDelay)
     if (temporary.length === 0) return { queues, delayed }
     return {
@@ -480,6 +481,8 @@ export interface Address {
   readonly exchange: TopicName | undefined
   readonly namespace: string
   readonly routes: readonly string[]
+  /** Set while the message can still be refused. */
+  readonly work?: Work | undefined
 }
 
 export interface Route {

@@ -140,8 +140,11 @@ export class RoutingTable {
         continue
       }
       const found = new Set<Binding>()
-      for (const routable of routables)
+      const ignoresRoutes = known.settings.type === 'fanout' || known.settings.type === 'headers'
+      for (const routable of ignoresRoutes && routables.length > 1 ? routables.slice(0, 1) : routables) {
+        routable.work?.spend(1)
         this.#matcherOf(known, known.settings).match(keyed(routable, known.flags), found)
+      }
       for (const binding of found) {
         if (binding.to === 'queue') queues.add(binding.name)
         else if (binding.to === 'peer') temporary.push(binding)

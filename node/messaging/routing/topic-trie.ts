@@ -5,6 +5,7 @@
  * on the total number of patterns.
  */
 import { getOrAdd } from '../../base/wire/maps.ts'
+import type { Work } from '../../base/wire/work.ts'
 
 interface Node<T> {
   readonly words: Map<string, Node<T>>
@@ -42,7 +43,7 @@ export class TopicTrie<T> {
     }
   }
 
-  match(route: string, found: Set<T>): void {
+  match(route: string, found: Set<T>, work?: Work): void {
     // Use a set, because a pattern with several `#` can reach the same node in many ways.
     let reached = new Set<Node<T>>()
     reach(this.#root, reached)
@@ -53,9 +54,13 @@ export class TopicTrie<T> {
         reach(node.words.get(word), next)
         reach(node.words.get('*'), next)
       }
+      work?.spend(1 + next.size)
       reached = next
     }
-    for (const { values } of reached) for (const value of values) found.add(value)
+    for (const { values } of reached) {
+      work?.spend(values.size)
+      for (const value of values) found.add(value)
+    }
   }
 }
 

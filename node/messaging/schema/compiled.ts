@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { limits } from '../../base/limits.ts'
 import type { SchemaFormat, SchemaReference } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
+import { Work } from '../../base/wire/work.ts'
 import type { Contract } from './contract.ts'
 
 export interface Source extends Contract {
@@ -74,14 +75,15 @@ export function within(error: unknown, part: string | number): unknown {
 
 export class TooComplex extends Error {}
 
-/** Bounds the work for one value or one comparison. It counts steps, so the verdict is the same on every machine. */
-export class Budget {
-  #left: number = limits.schemaStepsMax
+/** Bounds the work for one value or one comparison. */
+export class Budget extends Work {
+  constructor() {
+    super(limits.schemaStepsMax, () => new TooComplex(`it takes more than ${limits.schemaStepsMax} steps to check`))
+  }
 
   /** Throws `TooComplex`. */
-  spend(steps: number, depth = 0): void {
-    this.#left -= steps
-    if (this.#left < 0) throw new TooComplex(`it takes more than ${limits.schemaStepsMax} steps to check`)
+  override spend(steps: number, depth = 0): void {
+    super.spend(steps)
     if (depth > limits.schemaDepthMax) throw new TooComplex(`it nests more than ${limits.schemaDepthMax} levels`)
   }
 }

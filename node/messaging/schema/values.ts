@@ -21,12 +21,17 @@ interface Attempt {
 export interface ValuesParts {
   /** Decides about JSON for an Avro or Protobuf schema, if the subject has no setting for that. */
   toleratesJson(): boolean
+  /** Resolves in a later turn of the event loop. */
+  pause(): Promise<void>
 }
 
 export class Values implements SchemaJudge {
   readonly #journal: Journal
   readonly #compiler: Compiler
   readonly #parts: ValuesParts
+  /** The steps since the last pause that the sizes of the values do not account for. */
+  #excessSteps = 0
+  #pausing: Promise<void> | undefined
 
   constructor(journal: Journal, compiler: Compiler, parts: ValuesParts) {
     this.#journal = journal
@@ -35,6 +40,7 @@ export class Values implements SchemaJudge {
   }
 
   fitsNow(subject: string, value: Uint8Array, named?: number): boolean {
+    if (this.#mustPause) return false
     const budget = new Budget()
     return this.#attemptsFor(subject, value, named).some((attempt) => {
       const compiled = this.#compiler.cached(attempt.version)
@@ -43,6 +49,10 @@ export class Values implements SchemaJudge {
   }
 
   async violationOf(subject: string, value: Uint8Array, named?: number): Promise<Violation | undefined> {
+    if (this.#mustPause) {
+      while (this.#mustPause) await this.#pause()
+      if (this.fitsNow(subject, value, named)) return undefined
+    }
     // Another peer may just have registered the version that this value fits.
     const isConfirmed = await this.#journal.refresh()
     const violation = await this.#violationOf(subject, value, named)
@@ -59,15 +69,36 @@ export class Values implements SchemaJudge {
     if (version === undefined) return null
     const compiled = await this.#compiler.of(version, catalog)
     const payload = buffer(value).subarray(named ? 0 : framingBytes)
+    while (this.#mustPause) await this.#pause()
+    const budget = new Budget()
     try {
-      const decoded = compiled.read(payload, new Budget(), !named)
+      const decoded = compiled.read(payload, budget, !named)
       // The text of a JSON value is kept, so that long numbers keep their digits.
       const isJson = version.format === 'json' || compiled.kind === 'Pulsar JSON'
       return isJson ? payload.toString().replace(/[\r\n]+/g, ' ') : JSON.stringify(decoded)
     } catch (error) {
       asMisfit(error)
       return null
+    } finally {
+      this.#count(budget.steps, value)
     }
+  }
+
+  get #mustPause(): boolean {
+    return this.#excessSteps > limits.schemaTurnSteps
+  }
+
+  /** All waiting values share one pause, so each must check `#mustPause` again afterwards. */
+  #pause(): Promise<void> {
+    this.#pausing ??= this.#parts.pause().finally(() => {
+      this.#pausing = undefined
+      this.#excessSteps = 0
+    })
+    return this.#pausing
+  }
+
+  #count(steps: number, value: Uint8Array): void {
+    this.#excessSteps += Math.max(0, steps - limits.schemaByteSteps * value.length)
   }
 
   async #violationOf(subject: string, value: Uint8Array, named: number | undefined): Promise<Violation | undefined> {
@@ -76,7 +107,9 @@ export class Values implements SchemaJudge {
     const budget = new Budget()
     let first: Violation | undefined
     for (const attempt of attempts) {
-      const misfit = this.#misfitOf(await this.#compiler.of(attempt.version, catalog), value, attempt, budget)
+      const compiled = await this.#compiler.of(attempt.version, catalog)
+      while (this.#mustPause) await this.#pause()
+      const misfit = this.#misfitOf(compiled, value, attempt, budget)
       if (misfit === undefined) return undefined
       first ??= { field: misfit.field, reason: misfit.reason }
     }
@@ -105,7 +138,7 @@ export class Values implements SchemaJudge {
   }
 
   #misfitOf(compiled: Compiled, value: Uint8Array, { version, isFramed }: Attempt, budget: Budget): Misfit | undefined {
-    const bytes = buffer(value)
+    const [bytes, before] = [buffer(value), budget.steps]
     try {
       const json = isFramed || compiled.checkJson === undefined ? undefined : parsed(bytes)
       if (json === undefined) compiled.read(bytes.subarray(isFramed ? framingBytes : 0), budget, isFramed)
@@ -118,6 +151,8 @@ export class Values implements SchemaJudge {
       return undefined
     } catch (error) {
       return asMisfit(error)
+    } finally {
+      this.#count(budget.steps - before, value)
     }
   }
 }

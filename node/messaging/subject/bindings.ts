@@ -4,8 +4,8 @@
  */
 import { z } from 'zod'
 import { isError } from '../../base/errors.ts'
-import { parseSelector } from '../../base/message/selector/selector.ts'
-import type { Headers, TopicName } from '../../base/types.ts'
+import { parseSelector, type Selectable } from '../../base/message/selector/selector.ts'
+import type { TopicName } from '../../base/types.ts'
 import { isSubjectFilter } from '../../base/wire/subject.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -78,10 +78,15 @@ export class SubjectBindings {
   }
 
   /** Returns the queues that receive a message. */
-  match(namespace: string, name: string, headers: Headers, mayRead: (user: string) => boolean): ReadonlySet<TopicName> {
+  match(
+    namespace: string,
+    name: string,
+    given: Omit<Selectable, 'time'>,
+    mayRead: (user: string) => boolean,
+  ): ReadonlySet<TopicName> {
     const bindings = this.#byNamespace.get(namespace)?.match(name) ?? []
     if (bindings.length === 0) return noQueues
-    const message = { headers, time: this.#parts.clock.now() }
+    const message = { ...given, time: this.#parts.clock.now() }
     const permitted = bindings.filter(({ stored: { user } }) => user === undefined || mayRead(user))
     return new Set(permitted.filter((binding) => accepts(binding, message)).map(({ queue }) => queue))
   }

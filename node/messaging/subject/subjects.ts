@@ -16,6 +16,7 @@ import { operatingErrors } from '../../base/tasks.ts'
 import type { Headers, TopicName } from '../../base/types.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
+import type { Work } from '../../base/wire/work.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { SubjectBindings } from './bindings.ts'
 import { type Publication, type SubjectParts, spaceIdOf, topicOf, topicPrefixes } from './parts.ts'
@@ -64,6 +65,7 @@ export class Subjects {
     namespace: string,
     { subject, headers: given, expiresMs }: Publication,
     mayRead: (user: string) => boolean,
+    work?: Work,
   ): SubjectRoute {
     const { name, retain, qos = 1, origin, retry } = subject
     const space = this.space(namespace)
@@ -72,7 +74,7 @@ export class Subjects {
     if (origin !== undefined) headers[subjectHeaders.origin] = origin
     if (retry !== undefined) headers[subjectHeaders.retry] = ''
     if (retain) headers[subjectHeaders.retain] = this.#stampFor(space, name)
-    const queues = this.bindings.match(namespace, name, headers, mayRead)
+    const queues = this.bindings.match(namespace, name, { headers, work }, mayRead)
     const queued = queues.size === 0 ? given : { ...headers, [subjectHeaders.name]: name }
     if (expiresMs !== undefined) headers[sendHeaders.expires] = String(Math.ceil(this.#parts.clock.now() + expiresMs))
     const records = retry === 'logged' ? [] : [{ topic: space.messagesTopic, key: name, headers }]

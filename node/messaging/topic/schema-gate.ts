@@ -31,7 +31,7 @@ export interface Violation {
 
 /** Judges the values of one namespace. `version` is given if the sender has named the version of its value. */
 export interface SchemaJudge {
-  /** Returns false if the value does not fit, but also if the answer needs something that is not loaded. */
+  /** Returns false if the value does not fit, but also if the answer must wait, for example for a schema. */
   fitsNow(subject: string, value: Uint8Array, version?: number): boolean
   violationOf(subject: string, value: Uint8Array, version?: number): Promise<Violation | undefined>
 }

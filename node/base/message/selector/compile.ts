@@ -1,5 +1,5 @@
 /** Turns the tree of a selector into closures. A condition is true, false or `unknown`, as in SQL. */
-import { type Reader, readerOf, type Selectable } from './identifiers.ts'
+import { type Reader, readerOf, type Selectable, stepChars } from './identifiers.ts'
 import { calculate, compare, converted, equals, negate, no, truthOf, unknown, type Value, yes } from './operators.ts'
 import type { Expression } from './parser.ts'
 
@@ -88,6 +88,7 @@ function compile(expression: Expression, options: CompileOptions): Reader {
     case 'like':
       return (message) => {
         const { value } = first(message)
+        if (typeof value === 'string') message.work?.spend((value.length * expression.pattern.passes) / stepChars)
         return value === null ? unknown : truthOf(typeof value === 'string' && expression.pattern.test(value))
       }
     case 'in':

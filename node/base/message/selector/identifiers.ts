@@ -1,5 +1,6 @@
 /** Finds the value that a name in a selector stands for: a JMS header field, or else an application property. */
 import type { Headers } from '../../types.ts'
+import type { Work } from '../../wire/work.ts'
 import { sendHeaders } from '../headers.ts'
 import { expirationIn, groupSequenceIn, isPersistent, messageIdIn, priorityIn, timestampIn } from '../jms.ts'
 import { applicationProperty, type StandardProperties, standardProperty } from '../properties.ts'
@@ -13,7 +14,12 @@ export interface Selectable {
   readonly time: number
   /** The id of the message's record, if the message is stored. */
   readonly id?: string | undefined
+  /** Set while the message can still be refused. */
+  readonly work?: Work | undefined
 }
+
+/** Reading this many characters counts as one step of `work`. */
+export const stepChars = 32
 
 export type Reader = (message: Selectable) => Value
 
@@ -42,11 +48,12 @@ const fields = new Map<string, Reader>([
 ])
 
 export function readerOf(name: string): Reader {
-  return fields.get(name) ?? (({ headers }) => propertyValue(headers, name))
+  return fields.get(name) ?? ((message) => propertyValue(message, name))
 }
 
-function propertyValue(headers: Headers, name: string): Value {
+function propertyValue({ headers, work }: Selectable, name: string): Value {
   const property = applicationProperty(headers, name)
+  work?.spend(1 + (property?.text.length ?? 0) / stepChars)
   if (property === undefined) return unknown
   return property.type === undefined ? { type: 'text', value: property.text } : typedValueOf(property)
 }

@@ -2,10 +2,13 @@
  * Matches LIKE patterns without backtracking. The `%` signs split a pattern into segments of fixed length. The first
  * and last segment are anchored, and for each other segment the leftmost occurrence is always the best choice.
  */
+import { getOrAdd } from '../../wire/maps.ts'
 
 export interface LikePattern {
-  /** The number of characters that `test` searches for. Its time is at most this times the length of the text. */
+  /** The number of characters that `test` searches for. */
   readonly searchedChars: number
+  /** The time of `test` is about this many passes over the text. */
+  readonly passes: number
   test(text: string): boolean
 }
 
@@ -16,12 +19,16 @@ export function likePatternOf(pattern: string, escapeChar: string | undefined): 
   const [first = [], ...middle] = segmentsOf(pattern, escapeChar)
   const last = middle.pop()
   const searched = middle.filter((segment) => segment.length > 0)
+  let searches: Search[] | undefined
   return {
+    passes: searched.reduce((most, { length }) => Math.max(most, 4 + length / wordBits), 0),
     searchedChars: searched.reduce((sum, segment) => sum + segment.length, 0),
     test(text) {
       let at = endOf(first, text, 0)
       if (last === undefined) return at === text.length
-      for (const segment of searched) if (at >= 0) at = search(segment, text, at)
+      // Built on first use, because the parser has not yet limited their size.
+      searches ??= searched.map(searchOf)
+      for (const search of searches) if (at >= 0) at = search(text, at)
       if (at < 0) return false
       const start = startOfLast(last.length, text)
       return start >= at && endOf(last, text, start) === text.length
@@ -59,12 +66,42 @@ function endOf(segment: Segment, text: string, start: number): number {
 }
 
 /** Returns the end of the first occurrence at or after `from`, or -1. */
-function search(segment: Segment, text: string, from: number): number {
-  for (let at = from; at + segment.length <= text.length; at += widthAt(text, at)) {
-    const end = endOf(segment, text, at)
-    if (end >= 0) return end
+type Search = (text: string, from: number) => number
+
+const wordBits = 32
+
+/** The shift-and algorithm: bit `i` of `state` says that the last `i + 1` characters match the segment's beginning. */
+function searchOf(segment: Segment): Search {
+  const plain = segment.join('')
+  if (segment.length <= wordBits && !segment.includes(undefined) && plain.isWellFormed())
+    return (text, from) => {
+      const at = text.indexOf(plain, from)
+      return at < 0 ? at : at + plain.length
+    }
+  const state = new Int32Array(Math.ceil(segment.length / wordBits))
+  const [ofOthers, masks] = [state.slice(), new Map<number | undefined, Int32Array>()]
+  const set = (mask: Int32Array, bit: number) => mask.set([(mask[bit >> 5] as number) | (1 << bit)], bit >> 5)
+  for (const [bit, char] of segment.entries()) if (char === undefined) set(ofOthers, bit)
+  for (const [bit, char] of segment.entries())
+    if (char !== undefined)
+      set(
+        getOrAdd(masks, char.codePointAt(0), () => ofOthers.slice()),
+        bit,
+      )
+  return (text, from) => {
+    state.fill(0)
+    for (let at = from; at < text.length; ) {
+      const mask = masks.get(text.codePointAt(at)) ?? ofOthers
+      at += widthAt(text, at)
+      for (let word = 0, carry = 1; word < state.length; word++) {
+        const before = state[word] as number
+        state[word] = ((before << 1) | carry) & (mask[word] as number)
+        carry = before >>> 31
+      }
+      if ((state[state.length - 1] as number) & (1 << (segment.length - 1))) return at
+    }
+    return -1
   }
-  return -1
 }
 
 /** Returns where the last `count` characters begin. The result is negative if the text is shorter. */

@@ -21,7 +21,7 @@ export interface Equality {
 export interface Selector {
   readonly text: string
   readonly equality: Equality | undefined
-  /** Never throws. */
+  /** Throws only the refusal of `message.work`. */
   matches(message: Selectable): boolean
 }
 
@@ -37,6 +37,7 @@ export function parseSelector(text: string): Selector {
       try {
         return matcher(message)
       } catch {
+        message.work?.spend(0)
         // An operator did not apply to the values of this message, as in `name * 2` with a string.
         return false
       }

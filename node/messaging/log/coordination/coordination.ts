@@ -12,7 +12,7 @@ import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { diskErrors, expecting } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
-import { NamePattern } from '../../../base/wire/name-pattern.ts'
+import { NamePattern, patternWork } from '../../../base/wire/name-pattern.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../../base/wire/namespace.ts'
 import { coordinatorLog as logName, logTopicOf } from '../../../base/wire/topic.ts'
 import type { LogEntry } from '../catalog/entries.ts'
@@ -222,11 +222,12 @@ export class Coordination {
       list?.some((each) => (each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name))
     const mayRead = (name: string) =>
       !isIn(acls?.denied, name) && (permitted?.matches(name) || isIn(acls?.allowed, name))
+    const work = patternWork(() => refuse('invalid-pattern'))
     const isSelected = (entry: LogEntry) =>
       entry.name !== logName &&
       entries.find(entry.name) === entry &&
       namespaceOf(entry.name) === namespace &&
-      wanted?.matches(nameOf(entry.name)) &&
+      wanted?.matches(nameOf(entry.name), work) &&
       mayRead(nameOf(entry.name))
     const selected = pattern === '' ? [] : entries.all().filter(isSelected)
     return new Map([...named, ...selected].map(({ id, partitions }) => [id, partitions]))

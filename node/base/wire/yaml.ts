@@ -1,0 +1,100 @@
+/**
+ * Parses the YAML of definitions, configuration files and scenarios. It refuses unknown tags, and aliases that expand
+ * beyond the limits. Its errors quote no values, because a value may be a password.
+ */
+import type * as Yaml from 'yaml'
+import { limits } from '../limits.ts'
+
+export interface YamlOptions {
+  /** Whether `<<` merges maps. */
+  merge?: boolean
+  refusal(line: number, why: string): Error
+}
+
+export interface YamlFile {
+  /** Each alias has been replaced with the node of its anchor. */
+  document: Yaml.Document
+  lineOf(node: unknown): number | undefined
+}
+
+/** The caller passes the library, because loading it is slow. Throws the error of `refusal`. */
+export function parseYaml(yaml: typeof Yaml, text: string, { merge, refusal }: YamlOptions): YamlFile {
+  const lineCounter = new yaml.LineCounter()
+  // The library takes quadratic time to compare keys and to resolve aliases, so `Expansion` does both.
+  const options = { lineCounter, uniqueKeys: false, prettyErrors: false, logLevel: 'error' } as const
+  // The library does not accept a bare CR as a line break.
+  const document = yaml.parseDocument(text.replace(/\r\n?/g, '\n'), { ...options, ...(merge && { merge }) })
+  const isAboutTag = ({ code }: Yaml.YAMLError) => code === 'TAG_RESOLVE_FAILED' || code === 'BAD_COLLECTION_TYPE'
+  const broken = document.errors[0] ?? document.warnings.find(isAboutTag)
+  if (broken !== undefined) {
+    const why = isAboutTag(broken) ? unknownTag : broken.message.replace(/(?<=\w): .*|\n.*/s, '')
+    throw refusal(lineCounter.linePos(broken.pos[0]).line, why)
+  }
+  const lineOf = (node: unknown) =>
+    yaml.isNode(node) && node.range ? lineCounter.linePos(node.range[0]).line : undefined
+  new Expansion(yaml, (node, why) => refusal(lineOf(node) ?? 1, why)).of(document.contents)
+  return { document, lineOf }
+}
+
+const unknownTag = 'the tag is unknown or does not fit its value: remove the tag, or put a text with ! in quotes'
+
+interface Expanded {
+  readonly node: unknown
+  bytes: number
+  depth: number
+}
+
+/** Replaces aliases, and measures the result without making the copies. */
+class Expansion {
+  readonly #yaml: typeof Yaml
+  readonly #refusal: (node: unknown, why: string) => Error
+  readonly #anchors = new Map<string, Expanded>()
+  readonly #open = new Set<Expanded>()
+  #addedBytes = 0
+
+  constructor(yaml: typeof Yaml, refusal: (node: unknown, why: string) => Error) {
+    this.#yaml = yaml
+    this.#refusal = refusal
+  }
+
+  of(node: unknown): Expanded {
+    const { isAlias, isScalar, isCollection, isPair, isMap } = this.#yaml
+    if (isAlias(node)) return this.#resolve(node)
+    const whole = { node, bytes: limits.yamlNodeBytes + (isScalar(node) ? (node.source?.length ?? 0) : 0), depth: 0 }
+    if ((isScalar(node) || isCollection(node)) && node.anchor) this.#anchors.set(node.anchor, whole)
+    if (!isCollection(node)) return whole
+    const add = (child: unknown) => {
+      const part = this.of(child)
+      whole.bytes += part.bytes
+      whole.depth = Math.max(whole.depth, part.depth + 1)
+      return part.node
+    }
+    this.#open.add(whole)
+    node.items = node.items.map((item) =>
+      isPair(item) ? Object.assign(item, { key: add(item.key), value: add(item.value) }) : add(item),
+    )
+    this.#open.delete(whole)
+    if (isMap(node)) this.#checkKeys(node)
+    return whole
+  }
+
+  #resolve(alias: Yaml.Alias): Expanded {
+    const found = this.#anchors.get(alias.source)
+    if (found === undefined)
+      throw this.#refusal(alias, 'Unresolved alias: set its anchor first, or put a text with * in quotes')
+    if (this.#open.has(found)) throw this.#refusal(alias, 'an alias is inside its own anchor')
+    this.#addedBytes += found.bytes
+    if (this.#addedBytes > limits.yamlAliasBytesMax || found.depth > limits.yamlAliasDepthMax)
+      throw this.#refusal(alias, 'the aliases expand to too much data: use fewer aliases inside anchors')
+    return found
+  }
+
+  #checkKeys({ items }: Yaml.YAMLMap): void {
+    const seen = new Set<unknown>()
+    for (const { key } of items) {
+      if (!this.#yaml.isScalar(key)) continue
+      if (seen.has(key.value)) throw this.#refusal(key, 'Map keys must be unique')
+      seen.add(key.value)
+    }
+  }
+}
