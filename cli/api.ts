@@ -4,6 +4,8 @@ import { lastApiIn, tokenIn } from './folder.ts'
 
 type Tls = { cert: string; key: string }
 
+const onLoopback = /^(localhost|127\.[\d.]+|\[::1\]):/
+
 /** `folder` is the data directory, or null for a peer in memory. `listen` is `--api`. Throws like `startGateway`. */
 export async function openApi(peer: Peer, folder: string | null, listen?: string, tls?: Tls): Promise<Gateway> {
   // A token or address that cannot be read, for example after a start with `sudo`, is replaced with a new one.
@@ -23,11 +25,18 @@ export async function openApi(peer: Peer, folder: string | null, listen?: string
   return again || startGateway(options)
 }
 
+/** Returns the token for the log, or a placeholder if the user has chosen it or if it works from other machines. */
+export function shownTokenOf({ token, remote }: Gateway, listen: string | undefined): string {
+  if (process.env.GRAPEVINE_TOKEN?.trim()) return '…  # as for this peer'
+  const isLocal = remote === undefined && (listen === undefined || onLoopback.test(listen))
+  return isLocal ? token : '…  # choose a token, and start this peer with it too'
+}
+
 /** Commands on this machine cannot verify the certificate, so they keep a listener of their own on loopback. */
 function remoteOf(given: string | undefined, tls: Tls | undefined): { listen: string; tls: Tls } | undefined {
   if (given === undefined || given.endsWith('?plain')) return undefined
   const listen = given.replace(/\?tls$/, '')
-  if (listen === given && (tls === undefined || /^(localhost|127\.[\d.]+|\[::1\]):/.test(listen))) return undefined
+  if (listen === given && (tls === undefined || onLoopback.test(listen))) return undefined
   if (tls !== undefined) return { listen, tls }
   throw new GrapevineError('InvalidOption', `--api ${given} needs --tls-cert and --tls-key`, { option: 'tls' })
 }

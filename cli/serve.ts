@@ -11,7 +11,7 @@ const sets: Readonly<Record<string, readonly string[]>> = {
   activemq: ['openwire', 'stomp', 'mqtt', 'amqp'],
   everything: Object.keys(ports),
 }
-const words = ['plain', 'anonymous']
+const words = ['plain', 'anonymous', 'no-admin']
 const settings = ['name', 'advertise', 'users', 'cert', 'key', 'ca']
 /** Only these protocols tell their clients an address. */
 const advertising = ['kafka', 'pulsar', 'pulsar-admin']
@@ -58,7 +58,7 @@ function optionsIn(protocol: string, query: string): Partial<ListenerOptions> {
       throw new InvalidArgumentError(
         `A listener has no option ${JSON.stringify(item)}. Give ${[...words, ...settings.map((each) => `${each}=…`)].join(', ')}.`,
       )
-    given[key] = value ?? true
+    given[key === 'no-admin' ? 'noAdmin' : key] = value ?? true
   }
   if (given.advertise !== undefined && !advertising.includes(protocol))
     throw new InvalidArgumentError(`${protocol} advertises no address. Only ${advertising.join(', ')} do.`)

@@ -16,7 +16,7 @@ import {
   startMonitor,
 } from '../../node/index.ts'
 import { type ListenerOptions, labelOf, type Server, serve } from '../../node/serve.ts'
-import { openApi } from '../api.ts'
+import { openApi, shownTokenOf } from '../api.ts'
 import { age, atLeastOne, count, duration, each, folder, size, user } from '../argument.ts'
 import { applyAtStart, definitionsDescription, readDefinitions } from '../definitions.ts'
 import { announce, defaultFolder, lastIn } from '../folder.ts'
@@ -271,7 +271,7 @@ async function up(options: UpOptions): Promise<void> {
     const secret = options.mesh || options.join?.map((text) => decodeInvite(text)?.secret).find(Boolean)
     if (data !== null) withdraw = await announce(data, { ...ready, token: gateway.token, mesh: secret }, stop)
     if (options.json) await writeJson({ event: 'ready', pid: process.pid, ...ready })
-    else greet(ready, gateway.token, asked === defaultFolder())
+    else greet(ready, shownTokenOf(gateway, options.api), asked === defaultFolder())
     for (const [listener, { endpoint }] of served)
       for (const [risk, why] of risksOf(listener, endpoint)) tell(`${paint('yellow', risk)} ${endpoint}: ${why}`)
     const removed = Promise.withResolvers<void>()

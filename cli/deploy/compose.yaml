@@ -1,11 +1,12 @@
 # Three peers that find each other through a shared DNS name, and serve all protocols without TLS. The host reaches them
 # on the usual ports. Other containers use the host `grapevine`, and port 29092 for Kafka.
+# `no-admin` keeps the applications' login from managing the cluster. Add operators with `grapevine user create`.
 #   npm ci && npm pack                                                         # in a clone, for the images
 #   GRAPEVINE_MESH='a long secret' GRAPEVINE_USER=shop:PASSWORD podman compose -f cli/deploy/compose.yaml up
 x-peer: &peer
   # The image has no name, because an image of the same name in a registry would be pulled instead of this build.
   build: { context: ../.., dockerfile: cli/deploy/Containerfile }
-  command: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --expect-peers, '3', --never-alone, --never-drop, --strict, --monitor, '0.0.0.0:9464']
+  command: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --strict, --monitor, '0.0.0.0:9464']
   networks: { mesh: { aliases: [grapevine] } }
   # Repeats the health check of the Containerfile, because OCI images drop that check.
   healthcheck:
@@ -26,9 +27,9 @@ services:
     environment:
       <<: *secrets
       GRAPEVINE_SERVE: >-
-        everything=0.0.0.0?plain
-        kafka=0.0.0.0?plain&advertise=localhost:9092
-        kafka=0.0.0.0:29092?plain&name=inside&advertise=peer-1
+        everything=0.0.0.0?plain&no-admin
+        kafka=0.0.0.0?plain&no-admin&advertise=localhost:9092
+        kafka=0.0.0.0:29092?plain&no-admin&name=inside&advertise=peer-1
     ports:
       - 127.0.0.1:1883:1883
       - 127.0.0.1:5672:5672
@@ -46,9 +47,9 @@ services:
     environment:
       <<: *secrets
       GRAPEVINE_SERVE: >-
-        everything=0.0.0.0?plain
-        kafka=0.0.0.0?plain&advertise=localhost:9192
-        kafka=0.0.0.0:29092?plain&name=inside&advertise=peer-2
+        everything=0.0.0.0?plain&no-admin
+        kafka=0.0.0.0?plain&no-admin&advertise=localhost:9192
+        kafka=0.0.0.0:29092?plain&no-admin&name=inside&advertise=peer-2
     ports: ['127.0.0.1:9192:9092']
   peer-3:
     <<: *peer
@@ -56,9 +57,9 @@ services:
     environment:
       <<: *secrets
       GRAPEVINE_SERVE: >-
-        everything=0.0.0.0?plain
-        kafka=0.0.0.0?plain&advertise=localhost:9292
-        kafka=0.0.0.0:29092?plain&name=inside&advertise=peer-3
+        everything=0.0.0.0?plain&no-admin
+        kafka=0.0.0.0?plain&no-admin&advertise=localhost:9292
+        kafka=0.0.0.0:29092?plain&no-admin&name=inside&advertise=peer-3
     ports: ['127.0.0.1:9292:9092']
 
 networks:

@@ -1,5 +1,6 @@
 # Three peers that find each other through a headless service. Clients connect to `grapevine-clients`, without TLS.
 # With `kubectl port-forward`, use port 19092 for Kafka.
+# `no-admin` keeps the applications' login from managing the cluster. Add operators with `grapevine user create`.
 #   kubectl create secret generic grapevine --from-literal=mesh='a long secret' --from-literal=users=shop:PASSWORD
 #   kubectl apply -f kubernetes.yaml
 apiVersion: v1
@@ -55,7 +56,7 @@ spec:
           # Prefix the image with your registry. Keep a tag, because an image without a tag is pulled at each start.
           image: grapevine:0.4.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
-          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --expect-peers, '3', --never-alone, --never-drop, --strict, --monitor, '0.0.0.0:9464', --log, info]
+          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --strict, --monitor, '0.0.0.0:9464', --log, info]
           env:
             - name: GRAPEVINE_MESH
               valueFrom:
@@ -67,9 +68,9 @@ spec:
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - name: GRAPEVINE_SERVE
               value: >-
-                everything=0.0.0.0?plain
-                kafka=0.0.0.0?plain&advertise=$(POD).grapevine.$(NAMESPACE).svc
-                kafka=127.0.0.1:19092?name=forwarded
+                everything=0.0.0.0?plain&no-admin
+                kafka=0.0.0.0?plain&no-admin&advertise=$(POD).grapevine.$(NAMESPACE).svc
+                kafka=127.0.0.1:19092?no-admin&name=forwarded
           ports:
             - { name: mesh, containerPort: 4001 }
             - { name: metrics, containerPort: 9464 }

@@ -2,7 +2,7 @@
  * The interface between the gateways and the rest of the peer (the core). A gateway translates bytes, names and errors,
  * and the core decides what happens to a message. See docs/internals/gateways.md, "The contract with the core".
  *
- * - `scope.ts` gives one client access to one namespace, and checks names and permissions.
+ * - `scope.ts` gives one client access to one namespace, and `guard.ts` checks names, permissions and quotas.
  * - `queue-catalog.ts` finds and declares queues, and `queue.ts` has the operations on one queue.
  * - `exchanges.ts` manages exchanges and their bindings.
  * - `logs.ts` has the ordered logs, and `coordinator.ts` has their transactions and Kafka's groups.

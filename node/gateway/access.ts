@@ -52,8 +52,8 @@ export interface AccessOptions {
   plain?: boolean | undefined
   /** Further users: an object that maps names to passwords, or the path of a file with `NAME:PASSWORD` lines. */
   users?: Users | undefined
-  /** With `application`, `users` keep all permissions but cannot manage the cluster. Default: `administrator`. */
-  usersRole?: 'administrator' | 'application' | undefined
+  /** If true, `users` keep all permissions, but are no administrators. */
+  noAdmin?: boolean | undefined
   tls?: TlsFiles | undefined
   /**
    * For protocols with a login by token: the key that verifies JSON Web Tokens, as the path of a file or as bytes. The
@@ -62,7 +62,7 @@ export interface AccessOptions {
   tokenKey?: string | Uint8Array | undefined
 }
 
-interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous' | 'usersRole'> {
+interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous' | 'noAdmin'> {
   protocol: string
   where: ListenAddress
   passwords: Awaited<ReturnType<typeof passwordsOf>> | undefined
@@ -103,7 +103,7 @@ export class Access {
       name,
       advertise,
       anonymous,
-      usersRole: options.usersRole,
+      noAdmin: options.noAdmin,
       tokenKey: tokenKey === undefined ? undefined : await tokenKeyOf(tokenKey),
       passwords: users === undefined ? undefined : await passwordsOf(users),
       certificate: tls && (await certificateOf(tls)),
@@ -208,8 +208,9 @@ export class Access {
   }
 }
 
-function checkListener({ name, advertise, anonymous, plain, users, tls, tokenKey }: AccessOptions): void {
+function checkListener({ noAdmin, name, advertise, anonymous, plain, users, tls, tokenKey }: AccessOptions): void {
   if (anonymous && (users ?? tokenKey) !== undefined) throw invalid('anonymous', 'an anonymous listener has no users')
+  if (anonymous && noAdmin) throw invalid('anonymous', 'every client of an anonymous listener is an administrator')
   if (plain && tls !== undefined) throw invalid('plain', 'a plain listener has no certificate')
   if (name !== undefined && !/^[\w-]{1,40}$/.test(name))
     throw invalid('name', "a listener's name has up to 40 letters, digits, hyphens and underscores")

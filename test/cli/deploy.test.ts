@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { parse, parseAllDocuments } from 'yaml'
 import { grapevine } from '../../cli/program.ts'
+import { serving } from '../../cli/serve.ts'
 import { createPeer, startMonitor, version } from '../../node/index.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -123,6 +124,19 @@ test('the stateful set joins by its headless service, and its probes are answere
   assert.ok(peer.args.includes(`dns:${service.metadata.name}`))
   assert.equal([peer.livenessProbe.httpGet.path, peer.readinessProbe.httpGet.path], ['/healthz', '/readyz'])
   assert.is(peer.volumeMounts[0].name, set.spec.volumeClaimTemplates[0].metadata.name)
+})
+
+test('the templates for three peers run in production, and give applications no administrator', () => {
+  const [pod] = parseAllDocuments(read('kubernetes.yaml'))[1].toJS().spec.template.spec.containers
+  const composed = Object.values(parse(read('compose.yaml'), { merge: true }).services)
+  for (const [args, listeners] of [
+    [pod.args, pod.env.find(({ name }) => name === 'GRAPEVINE_SERVE').value],
+    ...composed.map(({ command, environment }) => [command, environment.GRAPEVINE_SERVE]),
+  ]) {
+    assert.ok(args.includes('--production'))
+    for (const { protocol, noAdmin } of serving(listeners.replaceAll(' ', ','))) assert.ok(noAdmin, protocol)
+  }
+  assert.not.match(read('Containerfile'), '--production')
 })
 
 test('the stateful set neither pulls, nor kills, nor waits for longer than it has to', () => {

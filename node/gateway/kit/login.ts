@@ -42,7 +42,7 @@ export interface LoginsParts {
   anonymous?: boolean | undefined
   /** The users from `--users`, who have all permissions. */
   passwords: { readonly value: Passwords } | undefined
-  usersRole?: 'administrator' | 'application' | undefined
+  noAdmin?: boolean | undefined
   /** The key that verifies JSON Web Tokens. */
   tokenKey?: KeyObject | undefined
   broker: Pick<Broker, 'users' | 'clock' | 'report'>
@@ -141,11 +141,10 @@ export class Logins {
 
   /** Returns the login of a user that the caller has already authenticated, or undefined for an unknown name. */
   loginOf(name: string): Login | undefined {
-    const { passwords, usersRole = 'administrator' } = this.#parts
+    const { passwords, noAdmin } = this.#parts
     const isValid = () => passwords?.value.has(name) === true
     // A request that waits must notice that its user has been removed from the file.
-    if (isValid())
-      return { user: { ...anybody, name, may: isValid }, isAdministrator: usersRole === 'administrator', isValid }
+    if (isValid()) return { user: { ...anybody, name, may: isValid }, isAdministrator: !noAdmin, isValid }
     const account = this.#accounts.find(name)
     return account && loginOf(account)
   }

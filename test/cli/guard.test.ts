@@ -1,0 +1,109 @@
+/** The text of users stays text, their secrets stay out of the output, and a start names the logins that it sets. */
+import { spawnSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import * as assert from 'uvu/assert'
+import { shownTokenOf } from '../../cli/api.ts'
+import { readConfig } from '../../cli/config/file.ts'
+import { applyAtStart, readDefinitions } from '../../cli/definitions.ts'
+import { grapevine } from '../../cli/program.ts'
+import { backlogFindings } from '../../node/base/diagnosis/backlog.ts'
+import { connectPeer, createPeer, encodeInvite } from '../../node/index.ts'
+import { parseScenario } from '../../sim/scenario/scenario.ts'
+import { outcomeOf } from '../gateway/guard/tools.ts'
+import { peerOf } from '../helper/mesh.ts'
+import { suite } from '../helper/suite.ts'
+
+const test = suite('cli/guard')
+
+async function stderrOf(act) {
+  let text = ''
+  const { write } = process.stderr
+  process.stderr.write = (part) => {
+    text += part
+  }
+  await act().finally(() => {
+    process.stderr.write = write
+  })
+  return text
+}
+
+test("a shell reads a client's id in the doctor's advice as one argument", () => {
+  for (const name of ['hall 1; echo second', "it's $(echo a) `echo b` \\", 'a\n\u001b[2Kb', '--data=x', '*']) {
+    const session = { namespace: 'a b', name, backlog: 1, oldestAgeMs: 1e9, offlineMs: 1e9 }
+    const inventory = { peers: [], queues: [], logs: [], subscriptions: [], sessions: [session] }
+    const advice = Object.values(backlogFindings({ inventory })[0])
+      .find((text) => /^Reconnect/.test(text))
+      .split('`')[1]
+    const { stdout } = spawnSync('sh', ['-c', `grapevine() { printf '%s|' "$@"; }; ${advice}`], { encoding: 'utf8' })
+    const words = name.startsWith('-') ? `--namespace|a b|--|${name}` : `${name}|--namespace|a b`
+    assert.is(stdout, `subject|unsubscribe|${words}|`)
+  }
+})
+
+test('every reader of YAML refuses unknown tags and aliases that multiply, and quotes no value', async ({ dir }) => {
+  const path = join(dir(), 'file.yaml')
+  const nested = (of) =>
+    ['a0: &a0 { a: b }', ...Array.from({ length: 40 }, (_, at) => `a${at + 1}: &a${at + 1} ${of(`*a${at}`)}`)].join(
+      '\n',
+    )
+  for (const [text, expected] of [
+    ['users:\n  - password: !ENV hidden', /:2.*the tag is unknown/],
+    ['mesh: !hidden', /the tag is unknown/],
+    ['up: !include { a: hidden }', /the tag is unknown/],
+    ['mesh: *hidden', /Unresolved alias/],
+    ['mesh: |hidden', /Block scalar/],
+    ['a: 1\na: 2', /:2.*unique/],
+    ['up: &a { up: *a }', /its own anchor/],
+    [nested((alias) => `{ a: ${alias}, b: ${alias} }`), /too much data/],
+    [nested((alias) => `{ <<: [${alias}, ${alias}] }`), /too much data/],
+  ]) {
+    writeFileSync(path, text)
+    for (const read of [readDefinitions, async () => readConfig(path), async () => parseScenario(text)]) {
+      const outcome = await outcomeOf(read(path))
+      assert.match(outcome, expected)
+      assert.not.match(outcome, 'hidden')
+    }
+  }
+  writeFileSync(path, 'x: &x { a: !!str 1 }\ny: &y { b: 2 }\nqueues: [{ <<: *x, c: *y }, { <<: [*x, *y], b: 3 }]')
+  assert.equal((await readDefinitions(path)).definitions.queues, [
+    { a: '1', c: { b: 2 } },
+    { a: '1', b: 3 },
+  ])
+})
+
+test('a start names each login that its definitions bring back, in both formats', async ({ use }) => {
+  const users = ['annie', 'bobby', 'carol'].map((name) => ({ name, password: 'leaked' }))
+  for (const definitions of [{ users }, { rabbit_version: '4.0.0', users }]) {
+    const peer = await peerOf(use)
+    const start = () => stderrOf(() => applyAtStart(peer, { definitions, explain: (error) => error }))
+    await start()
+    await peer.users.remove('annie')
+    await peer.users.setPassword('bobby', 'new')
+    const told = await start()
+    assert.match(told, 'created the user annie')
+    assert.match(told, definitions.rabbit_version ? 'skipped user bobby' : 'changed the user bobby (password)')
+    assert.not.match(told, /carol|leaked/)
+  }
+})
+
+test('errors and the greeting hold no secret', async ({ use }) => {
+  const invite = encodeInvite({ addresses: ['/ip4/127.0.0.1/tcp/1'], secret: 'hidden' })
+  assert.not.match(await outcomeOf(createPeer({ join: [`"${invite}"`] })), invite.slice(-12))
+  assert.not.match(await outcomeOf(connectPeer({ api: 'ann:hidden@', token: 'a' })), 'hidden')
+  for (const args of [['--user', 'ann=hidden'], ['--mehs=hidden'], ['--mesh', 'a', 'hidden']]) {
+    const told = await stderrOf(() => outcomeOf(grapevine().parseAsync(['up', ...args], { from: 'user' })))
+    assert.match(told, 'error:')
+    assert.not.match(told, 'hidden')
+  }
+  const { env } = process
+  use(() => Object.assign(process, { env }))
+  process.env = {}
+  assert.is(shownTokenOf({ token: 'local' }, '127.0.0.1:0'), 'local')
+  assert.not.match(shownTokenOf({ token: 'hidden' }, '0.0.0.0:0?plain'), 'hidden')
+  assert.not.match(shownTokenOf({ token: 'hidden', remote: 'https://peer' }), 'hidden')
+  process.env = { GRAPEVINE_TOKEN: 'hidden' }
+  assert.not.match(shownTokenOf({ token: 'hidden' }), 'hidden')
+})
+
+test.run()

@@ -1,0 +1,322 @@
+/**
+ * Builds a request for each entry of each gateway's own table of routes or operations. `attempt` sends it as `ann`,
+ * names the given object wherever the request takes a name, and resolves with a text that `refusal` must match. `open`
+ * lists the operations that need no permission on the object, so a new operation must be refused or be added there.
+ */
+import { connectAsync } from 'mqtt'
+import { z } from 'zod'
+import { requests } from '../../../node/gateway/amqp091/requests.ts'
+import { api } from '../../../node/gateway/http/api/api.ts'
+import { apis } from '../../../node/gateway/kafka/apis.ts'
+import { handlers } from '../../../node/gateway/kafka/handlers.ts'
+import { uuidOf } from '../../../node/gateway/kafka/session.ts'
+import { requestHandlers } from '../../../node/gateway/pulsar/requests.ts'
+import { routes as pulsarRoutes } from '../../../node/gateway/pulsar-admin/server.ts'
+import { addAllRoutes } from '../../../node/gateway/rabbitmq/server.ts'
+import { routes as registryRoutes } from '../../../node/gateway/schema-registry/routes.ts'
+import { actions as snsActions } from '../../../node/gateway/sns/service.ts'
+import { actions as sqsActions } from '../../../node/gateway/sqs/actions.ts'
+import { until } from '../../helper/until.ts'
+import { beginningOf, RawClient } from '../amqp091/raw-client.ts'
+import { batchOf } from '../kafka/client.ts'
+import { connect, nameOfCode } from '../kafka/tools.ts'
+import { at, Client } from '../openwire/client.ts'
+import { PulsarClient } from '../pulsar/client.ts'
+import { StompClient } from '../stomp/client.ts'
+import { amazonOf, arnOf, ask, outcomeOf } from './tools.ts'
+
+const list = (text) => text.split(',').map((each) => each.trim())
+const answerOf = async (...request) => Object.values(await ask(...request)).join(' ')
+
+/** Returns a valid request for a route of the HTTP API. `names` replaces the name in single fields. */
+export function inputOf(route, name, names = {}) {
+  const shape = api[route].body ?? api[route].query
+  const { properties = {} } = shape ? z.toJSONSchema(shape, { io: 'input', unrepresentable: 'any' }) : {}
+  const { deadLetter, queue = name } = names
+  const named = list('topic, queue, log, exchange, group, name, subject, filter, id, to').map((field) => [field, name])
+  const values = {
+    ...Object.fromEntries(named),
+    ...{ of: `queue/${name}`, value: '', max: 1, waitMs: 0, receipts: [], records: [], timeoutMs: 50, settings: {} },
+    ...{
+      message: { queue, value: '' },
+      send: [{ queue, value: '' }],
+      schedule: { delayMs: 1 },
+      options: { deadLetter },
+    },
+    ...{ change: { delayMs: 1 }, ...names },
+    ...(route.endsWith('exchange/declare') && { options: { type: 'fanout' } }),
+    ...(route.includes('/exchange/') && { to: 'queue' }),
+    ...(route.endsWith('/seek') && { to: 'earliest' }),
+    ...(route.includes('/log/') && { exchange: undefined }),
+    ...('group' in properties && 'topic' in properties && { log: undefined, queue: undefined }),
+  }
+  return Object.fromEntries(Object.entries(values).filter(([field]) => field in properties))
+}
+
+function amazon(service, actions, open) {
+  return {
+    protocol: 'sqs',
+    operations: [...actions.keys()],
+    refusal: /^(AccessDenied|AuthorizationError)/,
+    open: list(open),
+    attempt({ use, server }, action, name) {
+      const [queue, topic] = [arnOf(name), arnOf(`${name}-sns`, 'sns')]
+      const input = {
+        ...{ QueueUrl: name, QueueName: name, SourceArn: queue, TaskHandle: btoa(`${name}/id`), Name: `${name}-sns` },
+        ...{ TopicArn: topic, ResourceArn: topic, SubscriptionArn: `${topic}:id`, Protocol: 'sqs', Endpoint: queue },
+        ...{ MessageBody: 'x', Message: 'x', TagKeys: ['a'], AttributeName: 'DisplayName', AttributeValue: 'x' },
+        Tags: service === 'sqs' ? { a: 'b' } : [{ Key: 'a', Value: 'b' }],
+      }
+      return outcomeOf(amazonOf(use, server, 'ann')[service][action[0].toLowerCase() + action.slice(1)](input))
+    },
+  }
+}
+
+function kafkaRequestOf(struct, values) {
+  const entries = Object.entries(struct).map(([field, spec]) => {
+    if (Array.isArray(values[field])) return [field, values[field]]
+    const [, isList, type] = /^(\[\])?(\w*)/.exec([spec].flat()[0])
+    const one = Array.isArray(spec) ? kafkaRequestOf(spec[1], values) : (values[field] ?? values[type] ?? 0)
+    return [field, isList ? [one] : one]
+  })
+  return Object.fromEntries(entries)
+}
+
+function rabbitmqRoutes() {
+  const routes = []
+  addAllRoutes(new Proxy({}, { get: () => (route) => routes.push(route) }), {})
+  return routes
+}
+
+/** For a protocol that has no table. */
+function listed(protocol, refusal, connectTo, calls) {
+  const attempt = async (context, call, name) => outcomeOf(calls[call](await connectTo(context), name))
+  return { protocol, refusal, operations: Object.keys(calls), open: [], attempt }
+}
+
+export const tables = {
+  'the HTTP API': {
+    operations: Object.keys(api),
+    refusal: /^403/,
+    open: list(`GET /v1/status, GET /v1/topics, GET /v1/inventory, GET /v1/openapi.json, POST /v1/link,
+      POST /v1/session, POST /v1/session/end, GET /v1/whoami, GET /v1/history, GET /v1/logs/status,
+      GET /v1/queue/rules, GET /healthz, GET /readyz, GET /v1/namespaces, GET /v1/schemas,
+      POST /v1/schema/get, POST /v1/schema/by-id, POST /v1/schema/check, POST /v1/schema/decode,
+      POST /v1/topic/settings, GET /v1/subscriptions, GET /v1/groups, GET /v1/queues,
+      POST /v1/queue/stats, GET /v1/exchanges, GET /v1/subject/subscribers,
+      GET /v1/subject/bindings, GET /v1/logs, POST /v1/log/settings, GET /v1/log, GET /v1/log/group,
+      GET /v1/transactions, GET /v1/schedules`),
+    attempt: ({ base }, route, name) => answerOf(base, 'ann', route, inputOf(route, name)),
+  },
+  SQS: amazon(
+    'sqs',
+    sqsActions,
+    `GetQueueAttributes, GetQueueUrl, ListDeadLetterSourceQueues, ListMessageMoveTasks, ListQueueTags,
+      ListQueues`,
+  ),
+  SNS: amazon(
+    'sns',
+    snsActions,
+    `GetSubscriptionAttributes, GetTopicAttributes, ListSubscriptions, ListSubscriptionsByTopic,
+      ListTagsForResource, ListTopics`,
+  ),
+  Kafka: {
+    protocol: 'kafka',
+    operations: Object.keys(handlers),
+    refusal: /AUTHORIZATION_FAILED/,
+    open: list(`describeCluster, describeTransactions, listTransactions, listGroups, listPartitionReassignments`),
+    async attempt({ use, server, peer }, operation, name) {
+      const { id } = await peer.log('theirs').transactionTarget.shape()
+      const values = {
+        string: name,
+        uuid: uuidOf(id),
+        bytes: batchOf([{ value: 'x' }]),
+        bool: false,
+        acks: 1,
+        resourceType: 2,
+        numPartitions: 1,
+        allowAutoTopicCreation: true,
+        sessionTimeoutMs: 10_000,
+        transactionTimeoutMs: 10_000,
+        serverAssignor: 'range',
+        ...(operation === 'consumerGroupHeartbeat' && { topicPartitions: [] }),
+      }
+      // The later versions of these requests take either a name or an id.
+      const version = { metadata: 9, deleteTopics: 5 }[operation]
+      const client = await connect(use, server.address, 'ann')
+      const response = await client.send(operation, kafkaRequestOf(apis[operation].request, values), version)
+      return JSON.stringify(response, (field, value) => (/errorCode$/i.test(field) ? nameOfCode(value) : value))
+    },
+  },
+  'AMQP 0-9-1': {
+    protocol: 'amqp',
+    operations: [...Object.keys(requests), 'basic.publish'],
+    refusal: /ACCESS_REFUSED/,
+    open: list(`basic.qos, basic.cancel, basic.ack, basic.nack, basic.reject, basic.recover, basic.recover-async,
+      access.request, channel.open, channel.close, channel.flow, confirm.select, tx.select,
+      tx.commit, tx.rollback`),
+    async attempt({ use, server }, method, name) {
+      const client = await (await RawClient.to(use, server.address)).open({ password: 'secret' })
+      const fields = { queue: name, exchange: name, source: name, destination: name, type: 'fanout', durable: true }
+      if (method === 'basic.publish') client.socket.write(beginningOf(1, fields, 0))
+      else client.send(method, fields)
+      // Some methods have no reply.
+      client.send('basic.qos')
+      return JSON.stringify(await until(() => client.unread[0]))
+    },
+  },
+  "RabbitMQ's management API": {
+    protocol: 'rabbitmq-api',
+    operations: rabbitmqRoutes(),
+    refusal: /^401/,
+    open: list(`GET /exchanges/:vhost?, GET /exchanges/:vhost/:name, GET /queues/:vhost?, GET /queues/:vhost/:name,
+      GET /bindings/:vhost?, GET /queues/:vhost/:name/bindings,
+      GET /exchanges/:vhost/:name/bindings/destination, GET /exchanges/:vhost/:name/bindings/source,
+      GET /bindings/:vhost/e/:source/:kind/:name, GET /bindings/:vhost/e/:source/:kind/:name/:key,
+      GET /policies/:vhost?, GET /policies/:vhost/:name, GET /operator-policies/:vhost?,
+      GET /operator-policies/:vhost/:name, GET /connections, GET /connections/username/:user,
+      GET /vhosts/:vhost/connections, GET /connections/:name, DELETE /connections/:name,
+      DELETE /connections/username/:user, GET /channels, GET /vhosts/:vhost/channels,
+      GET /connections/:name/channels, GET /channels/:name, GET /consumers/:vhost?, GET /vhosts,
+      GET /vhosts/:vhost, GET /vhost-limits/:vhost?, GET /overview, GET /whoami,
+      GET /health/checks/alarms, GET /health/checks/local-alarms, GET /health/checks/virtual-hosts,
+      GET /health/checks/is-in-service, GET /health/checks/ready-to-serve-clients,
+      GET /health/checks/port-listener/:name, GET /health/checks/protocol-listener/:name,
+      GET /health/checks/node-is-quorum-critical,
+      GET /health/checks/certificate-expiration/:key/:kind, GET /cluster-name, GET /feature-flags,
+      GET /deprecated-features, GET /deprecated-features/used, GET /shovels/:vhost?,
+      GET /federation-links/:vhost?, GET /parameters/shovel/:vhost?,
+      GET /parameters/federation-upstream/:vhost?`),
+    attempt({ server }, route, name) {
+      const path = route
+        .replace(' ', ' /api')
+        .replace(/:(\w+)(\(.*?\))?\??/g, (_, part) => ({ vhost: '%2F', kind: 'q', key: '~' })[part] ?? name)
+      const body = {
+        type: 'fanout',
+        durable: true,
+        count: 1,
+        ackmode: 'ack_requeue_false',
+        encoding: 'auto',
+        routing_key: name,
+        properties: {},
+        payload: 'x',
+        payload_encoding: 'string',
+      }
+      return answerOf(server.endpoint, 'ann', path, route.startsWith('GET') ? {} : body)
+    },
+  },
+  Pulsar: {
+    protocol: 'pulsar',
+    // The other commands need an open producer or consumer.
+    operations: [...Object.keys(requestHandlers), 'producer', 'subscribe'],
+    refusal: /^AuthorizationError/,
+    open: list(`topics, connectCoordinator, newTransaction, endTransaction`),
+    async attempt({ use, server }, command, topic) {
+      const client = await PulsarClient.open(use, server.address, { token: 'ann:secret' })
+      const place = { topic, subscription: topic }
+      const fields = {
+        ...place,
+        topics: [topic],
+        subscriptions: [place],
+        namespace: 'public/default',
+        schema: { name: '', type: 1, data: Buffer.alloc(0) },
+        type: 0,
+        producerId: 1,
+        consumerId: 1,
+        coordinator: 0,
+      }
+      return outcomeOf(client.request(command, fields))
+    },
+  },
+  "Pulsar's admin API": {
+    protocol: 'pulsar-admin',
+    operations: pulsarRoutes.map(({ key }) => key),
+    refusal: /^401/,
+    open: list(`GET clusters, GET brokers/ready, GET brokers/version, GET namespaces/*/*/topics,
+      PUT non-persistent/*/*/*/subscription/*`),
+    attempt({ server }, route, name) {
+      const names = ['public', 'default', name]
+      const path = route
+        .replace(/ (lookup\/)?/, (_, api = 'admin/') => ` /${api}v2/`)
+        .replaceAll('*', () => names.shift() ?? '1')
+      const bodies = [
+        [/^GET|persistent.{6}$/, {}],
+        [/partitions$/, 2],
+        [/ schemas/, { type: 'STRING', schema: '' }],
+      ]
+      const body = bodies.find(([pattern]) => pattern.test(route))?.[1] ?? { ledgerId: 0, entryId: 0 }
+      return answerOf(server.endpoint, 'ann', path, body)
+    },
+  },
+  'the schema registry': {
+    protocol: 'schema-registry',
+    operations: [
+      ...Object.keys(registryRoutes),
+      ...list('config, config/*, mode, mode/*').flatMap((path) => [`PUT ${path}`, `DELETE ${path}`]),
+    ],
+    refusal: /^403/,
+    open: list(`GET, POST, GET contexts, GET schemas/types, GET schemas, GET schemas/ids/*,
+      GET schemas/ids/*/schema, GET schemas/ids/*/subjects, GET schemas/ids/*/versions, GET subjects`),
+    attempt({ server }, route, name) {
+      const path = route
+        .replace(' ', ' /')
+        .replace(/(?<=(subjects|config|mode)\/)\*/, `${name}-value`)
+        .replaceAll('*', '1')
+      const body = { config: { compatibility: 'NONE' }, mode: { mode: 'READONLY' } }[route.split(/[ /]/)[1]] ?? {
+        schema: '"long"',
+      }
+      return answerOf(server.endpoint, 'ann', path, route.startsWith('GET') ? {} : body)
+    },
+  },
+  OpenWire: listed(
+    'openwire',
+    /Security/,
+    async ({ use, server }) => {
+      const client = await Client.connect(server.address, {
+        userName: 'ann',
+        password: 'secret',
+        clientId: crypto.randomUUID(),
+      })
+      use(() => client.socket.destroy())
+      return client
+    },
+    {
+      send: (client, name) => client.send(name, 'x'),
+      publish: (client, name) => client.send(`topic://${name}`, 'x'),
+      consume: (client, name) => client.consume(name),
+      browse: (client, name) => client.consume(name, { browser: true }),
+      'consume dead letters': (client) => client.consume('ActiveMQ.DLQ'),
+      'subscribe durably': (client, name) => client.consume(`topic://${name}`, { subscriptionName: name }),
+      create: (client, name) => client.request({ kind: 'DestinationInfo', destination: at(`${name}-new`) }),
+      delete: (client, name) => client.request({ kind: 'DestinationInfo', destination: at(name), operationType: 1 }),
+    },
+  ),
+  STOMP: listed(
+    'stomp',
+    /not authorized|forbidden/,
+    ({ use, server }) => StompClient.to(use, server, { login: 'ann', passcode: 'secret' }),
+    {
+      send: (client, name) => client.ask('SEND', { destination: `/queue/${name}` }),
+      subscribe: (client, name) => client.ask('SUBSCRIBE', { id: '1', destination: `/queue/${name}` }),
+    },
+  ),
+  MQTT: listed(
+    'mqtt',
+    /Not authorized/,
+    async ({ use, server }) => {
+      const client = await connectAsync(server.endpoint, {
+        username: 'ann',
+        password: 'secret',
+        protocolVersion: 5,
+        reconnectPeriod: 0,
+      })
+      use(() => client.endAsync(true))
+      return client
+    },
+    {
+      publish: (client, name) => client.publishAsync(name, 'x', { qos: 1, retain: true }),
+      subscribe: (client, name) => client.subscribeAsync(name),
+      share: (client, name) => client.subscribeAsync(`$share/${name}/mine`),
+    },
+  ),
+}

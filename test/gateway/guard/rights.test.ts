@@ -1,0 +1,192 @@
+import * as assert from 'uvu/assert'
+import { Access } from '../../../node/gateway/access.ts'
+import { brokerOf } from '../../../node/gateway/contract.ts'
+import { connectPeer, limits, startGateway } from '../../../node/index.ts'
+import { eventsOf, peerOf } from '../../helper/mesh.ts'
+import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
+import { PulsarClient } from '../pulsar/client.ts'
+import { amazonOf, arnOf, ask, everything, outcomeOf, queueNamesOf, redriveTo, start } from './tools.ts'
+
+const test = suite('gateway/guard/rights')
+const own = { configure: '^ann-', write: '^ann-', read: '^ann-' }
+const jobs = { queues: [{ name: 'jobs' }], exchanges: [{ name: 'all', type: 'fanout' }] }
+const deadFrom = (topic) => ({ 'grapevine-dead-topic': topic, 'grapevine-dead-group': '_queue' })
+
+test('a commit, a schedule and a binding create a queue only with the permission and within the quota', async ({
+  use,
+}) => {
+  const { peer, post } = await start(
+    use,
+    { ann: { write: '.*', read: '.*' }, bob: everything },
+    { ...jobs, logs: [{ name: 'events' }] },
+  )
+  let maxQueues = 1
+  for (const [path, body] of [
+    ['commit', { send: [{ queue: 'a', value: '' }] }],
+    ['schedule/add', { message: { queue: 'b', value: '' }, schedule: { delayMs: 1 } }],
+    ['exchange/bind', { exchange: 'all', to: 'queue', name: 'c' }],
+    ['subject/bind', { queue: 'd', filter: 'a' }],
+    ['log/bind', { log: 'events', queue: 'e' }],
+    ['queue/redrive', { queue: 'jobs', options: {}, to: 'f' }],
+    ['group/seek', { topic: 'news', group: 'readers', options: { deadLetter: 'g' }, to: 'latest' }],
+  ]) {
+    await peer.users.setQuota('/', { maxQueues })
+    assert.is((await post('bob', path, body)).status, 507, path)
+    await peer.users.setQuota('/', { maxQueues: ++maxQueues })
+    assert.is((await post('ann', path, body)).status, 403, path)
+    assert.is((await post('bob', path, body)).status, 200, path)
+    await until(async () => (await queueNamesOf(peer)).length === maxQueues, 10_000, path)
+    assert.is((await post('ann', path, body)).status, 200, `${path}, once the queue exists`)
+  }
+})
+
+test('the last place of a quota takes one queue, also from one commit or from concurrent requests', async ({ use }) => {
+  const { peer, post, listen } = await start(use, { ann: everything })
+  await peer.users.setQuota('/', { maxQueues: 1 })
+  const send = [...'abc'].map((queue) => ({ queue, value: '' }))
+  assert.is((await post('ann', 'commit', { send })).status, 507)
+  const { sqs } = amazonOf(use, await listen('sqs'), 'ann')
+  await Promise.all([...'def'].map((QueueName) => outcomeOf(sqs.createQueue({ QueueName }))))
+  assert.is((await queueNamesOf(peer)).length, 1)
+})
+
+test('dead letters and alternate exchanges cannot carry away what the user may not read', async ({ use }) => {
+  const { post } = await start(use, { ann: { ...everything, read: '^ann-|^.share' } }, jobs)
+  for (const [path, body] of [
+    ['queue/stats', { queue: 'jobs', options: { deadLetter: 'ann-copy' } }],
+    ['queue/configure', { queue: 'jobs', options: {}, change: { deadLetterExchange: 'all' } }],
+    ['exchange/configure', { exchange: 'all', settings: { alternate: 'ann-copy' } }],
+    ['queue/browse', { queue: 'vhost-_2f._24share_2fa_2f_23', options: {} }],
+  ])
+    assert.match((await post('ann', path, body)).text, 'needs the permission read', path)
+})
+
+test('a strict peer creates a Pulsar topic on first use only with the permission configure', async ({ use }) => {
+  const { listen } = await start(use, { ann: { ...own, write: '.*' } }, {}, { strict: true })
+  const client = await PulsarClient.open(use, (await listen('pulsar')).address, { token: 'ann:secret' })
+  assert.match(await outcomeOf(client.producer('news')), 'AuthorizationError')
+  await client.producer('ann-news')
+})
+
+test("a user's messages lose the headers that the peer trusts, on every way into a queue", async ({ use }) => {
+  const { peer, post, gateway } = await start(use, { ann: everything }, { ...jobs, logs: [{ name: 'events' }] })
+  await peer.queue('jobs').bind('all')
+  await peer.subjects().bind('jobs', 'a')
+  const names = ['dead-topic', 'earlier-grapevine-dead-topic', 'more-routes', 'subject', 'for', 'copy-of']
+  const headers = { ...Object.fromEntries(names.map((name) => [`grapevine-${name}`, 'forged'])), kept: 'yes' }
+  const message = { queue: 'jobs', value: 'MQ==', headers }
+  await post('ann', 'records', { topic: 'jobs', value: '1', headers })
+  await post('ann', 'queue/send', { ...message, options: {} })
+  await post('ann', 'commit', { send: [message] })
+  await post('ann', 'schedule/add', { message, schedule: { delayMs: 1 } })
+  await post('ann', 'exchange/publish', { exchange: 'all', value: '1', options: { headers } })
+  await post('ann', 'subject/publish', { subject: 'a', value: '1', headers })
+  const client = use(await connectPeer({ api: gateway.address, user: 'ann', password: 'secret' }))
+  await client.topic('jobs').publish(1, { headers })
+  await client.log('events').append(1, { headers })
+  for await (const record of client
+    .log('events')
+    .group('readers', { from: 'earliest', deadLetter: 'jobs' })
+    .consume()) {
+    await record.reject()
+    break
+  }
+  const queue = peer.queue('jobs', { codec: 'bytes' })
+  await until(async () => (await queue.browse()).length === 8)
+  for (const { headers } of await queue.browse()) {
+    assert.not.match(JSON.stringify(headers), 'forged')
+    assert.is(headers.kept, 'yes')
+  }
+})
+
+test('a move task neither writes to nor reads from a queue that a forged dead letter names', async ({ use }) => {
+  const { peer, listen } = await start(use, { ann: own })
+  const { sqs } = amazonOf(use, await listen('sqs'), 'ann')
+  const SourceArn = arnOf('ann-dead')
+  await sqs.createQueue({ QueueName: 'ann-dead' })
+  await sqs.createQueue({ QueueName: 'ann-jobs', Attributes: redriveTo('ann-dead') })
+  const victims = ['vhost-shop.ann-orders', 'orders'].map((name) => peer.queue(name))
+  // An earlier release has let these headers in. An empty value makes a redrive fetch the original.
+  const dead = peer.topic('ann-dead', { codec: 'text' })
+  for (const queue of victims) {
+    await queue.send('private')
+    const [{ feed, index }] = await queue.browse()
+    await dead.publish('', {
+      headers: { ...deadFrom(queue.name), 'grapevine-dead-feed': feed, 'grapevine-dead-index': `${index}` },
+    })
+  }
+  await dead.publish('"own"', { headers: deadFrom('ann-jobs') })
+  for (const DestinationArn of [undefined, arnOf('ann-jobs')]) {
+    await sqs.startMessageMoveTask({ SourceArn, DestinationArn })
+    await until(async () => (await sqs.listMessageMoveTasks({ SourceArn })).Results[0].Status === 'FAILED')
+  }
+  for (const queue of victims) assert.is((await queue.browse()).length, 1)
+  assert.equal(
+    (await peer.queue('ann-jobs').browse()).map(({ value }) => value),
+    ['own'],
+  )
+})
+
+test('a long poll, a request and a schedule end when their user has lost the permission', async ({ use }) => {
+  const { peer, post } = await start(use, { ann: everything }, jobs)
+  const events = eventsOf(peer)
+  await post('ann', 'schedule/add', { message: { queue: 'ticks', value: '' }, schedule: { periodMs: 100, repeat: -1 } })
+  const polled = post('ann', 'queue/receive', { queue: 'jobs', options: {}, max: 1, waitMs: 20_000 })
+  await until(async () => JSON.stringify((await peer.status()).serves).includes('queue/receive'))
+  await use(peer.topic('questions').respond(() => peer.users.setRights('ann', '/', own))).ready
+  assert.is((await post('ann', 'request', { topic: 'questions', value: 'MQ==' })).status, 403)
+  await peer.queue('jobs').send('private')
+  assert.is((await polled).status, 403)
+  assert.is((await peer.queue('jobs').receive({ waitMs: 20_000 }))[0].attempt, 1)
+  await until(() => events.some(({ protocol }) => protocol === 'schedule'))
+  await until(async () => (await peer.schedules.list()).length === 0)
+})
+
+test('a client on another address, or behind a proxy, cannot use the logged link or guess the token', async ({
+  use,
+}) => {
+  let origin = ''
+  const routes = (app) =>
+    app.server.on('connection', (socket) => Object.defineProperty(socket, 'remoteAddress', { get: () => origin }))
+  const gateway = use(await startGateway({ peer: await peerOf(use), plain: true, routes }))
+  const post = async (path, body, more = {}) => {
+    const headers = { 'content-type': 'application/json', authorization: 'Bearer wrong', ...more }
+    return (
+      await fetch(`http://${gateway.address}/v1/${path}`, { method: 'POST', headers, body: JSON.stringify(body) })
+    ).status
+  }
+  const word = gateway.link().split('#')[1]
+  for (const [address, headers] of [
+    ['192.0.2.1', { 'x-forwarded-for': '127.0.0.1' }],
+    ['192.0.2.2'],
+    ['127.0.0.1', { 'x-forwarded-for': '192.0.2.1' }],
+  ]) {
+    origin = address
+    assert.is(await post('session', { word }, headers), 401)
+    assert.is(await post('session', { word: gateway.link({ anywhere: true }).split('#')[1] }, headers), 200)
+    for (let at = 0; at < limits.loginFailuresMax; at++) await post('link', {}, headers)
+    assert.is(await post('link', {}, headers), 429)
+  }
+  assert.is(await post('session', { word }), 200)
+})
+
+test('guest signs requests only over loopback, and no-admin takes the administration from --user', async ({ use }) => {
+  const { peer, listen } = await start(use, { guest: everything })
+  const access = await Access.open('SQS', { listen: '127.0.0.1:0' }, brokerOf(peer, 'sqs'))
+  use(() => access.close())
+  assert.equal(
+    ['::ffff:127.0.0.1', '192.0.2.1'].map((address) => access.userOf('guest', address)?.name),
+    ['guest', undefined],
+  )
+  for (const [protocol, route] of [
+    ['rabbitmq-api', 'GET /api/users'],
+    ['pulsar-admin', 'GET /admin/v2/tenants'],
+  ])
+    for (const noAdmin of [false, true]) {
+      const { endpoint } = await listen(protocol, { users: { shop: 'secret' }, noAdmin })
+      assert.is((await ask(endpoint, 'shop', route)).status, noAdmin ? 401 : 200, route)
+    }
+})
+
+test.run()
