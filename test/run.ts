@@ -42,6 +42,8 @@ const idleShareMin = 0.2
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
 /** As `cli/main.ts` sets: processes of other flags take turns in throwing away what the others have compiled. */
 const flags = ['--heap-growing-percent=60', '--external-memory-accounted-in-global-limit']
+/** As for `up`. Otherwise V8 spends more time on optimising the code of short files than it saves. */
+const sharingFlags = ['--invocation-count-for-turbofan=30000']
 /** A process is ended if it starts or ends no test for this long beyond the deadline of its current test. */
 const stuckMs = 300_000
 const watchMs = 5_000
@@ -79,7 +81,7 @@ function check(name: string, script: string, args: string[]): Job {
 /** Runs the files in one process. If that ends early, the remaining files get another. */
 async function testFiles(paths: string[]): Promise<void> {
   const report = join(reports, paths[0].replaceAll('/', '-'))
-  const sharing = paths.length > 1 ? [join(import.meta.dirname, 'helper/share.ts')] : []
+  const sharing = paths.length > 1 ? [...sharingFlags, join(import.meta.dirname, 'helper/share.ts')] : []
   const exit = await node([...flags, ...sharing, ...paths], report, selection.parts.get(paths[0]))
   const parts = [{ atMs: 0, lines: [] as TestReport[] }]
   for (const line of linesOf(report))

@@ -49,13 +49,13 @@ export function isOutside(id: string): boolean {
 }
 
 /** `sourcemap`: lets `node --enable-source-maps` name our files and lines in stack traces. */
-export async function bundle(place: Place, { sourcemap = false } = {}): Promise<Files> {
+export async function bundle(place: Place, { sourcemap = false, plugins = [] as Plugin[] } = {}): Promise<Files> {
   const build = await rolldown({
     cwd: root,
     input: Object.fromEntries([...doors, ...programs].map((name) => [name, join(root, `${name}.ts`)])),
     platform: 'node',
     external: isOutside,
-    plugins: [keepPlaces(place), withoutUnusedCiphers],
+    plugins: [keepPlaces(place), withoutUnusedCiphers, ...plugins],
     logLevel: 'warn',
   })
   const { output } = await build.generate({
@@ -105,6 +105,13 @@ export function writeFiles(files: Files, folder: string): void {
   }
 }
 
+/** `up` makes V8 optimise early. A test's peer lives for seconds, and would spend a fifth of its CPU time on that. */
+const optimiseLate: Plugin = {
+  name: 'optimise-late',
+  renderChunk: (code, { name }) =>
+    name === 'cli/main' ? code.replace(/(for-maglev|after-ic-update)=\d+/g, '$1=1000') : null,
+}
+
 /**
  * Writes the package for tests, and returns its folder. Each state of the source has one, so that a run whose source
  * was edited meanwhile goes on with what it began with.
@@ -112,7 +119,10 @@ export function writeFiles(files: Files, folder: string): void {
 export async function writePackage(cache: string): Promise<string> {
   for (const old of globSync(join(cache, 'package-*/package.json')))
     if (statSync(old).mtimeMs < Date.now() - keptMs) rmSync(dirname(old), { recursive: true, force: true })
-  const files = await bundle({ folder: join(cache, 'package'), home: root, extension: '.ts' })
+  const files = await bundle(
+    { folder: join(cache, 'package'), home: root, extension: '.ts' },
+    { plugins: [optimiseLate] },
+  )
   const code = files.map((file) => (file.type === 'chunk' ? file.code : '')).join('')
   const folder = join(cache, `package-${hash('sha256', code).slice(0, 16)}`)
   const manifest = join(folder, 'package.json')

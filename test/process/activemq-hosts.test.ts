@@ -10,14 +10,14 @@ import { whyNoNetworks } from '../../sim/real/hosts/network.ts'
 import { compiled } from '../client/jms/java.ts'
 import { run } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
-import { sizes, suite, type TestTools } from '../helper/suite.ts'
+import { suite, type TestTools } from '../helper/suite.ts'
 import { addresses, everyMs, killInTurn, reach, startHosts } from './three-hosts.ts'
 
 const test = suite('process')
 const name = 'clients of the four ActiveMQ protocols on three hosts lose no accepted message, while peers are killed'
 const reason = whyNoNetworks()
 
-const killsMax = process.env.GRAPEVINE_SOAK ? 30 : 3
+const kills = process.env.GRAPEVINE_SOAK ? 30 : 3
 const hasJava = process.env.GRAPEVINE_JAVA === '1'
 const ports = { openwire: 61616, stomp: 61613, mqtt: 1883, amqp: 5672 }
 const lanes = ['mqtt-qos-1', 'mqtt-qos-2', 'stomp-to-amqp10', 'amqp10-to-stomp', ...(hasJava ? ['jms'] : [])]
@@ -72,7 +72,7 @@ async function programsOf(tools: TestTools): Promise<string[][]> {
   return [node, java(`-Djavax.net.ssl.trustStore=${store}`, '-Djavax.net.ssl.trustStorePassword=trusted', 'JmsHost')]
 }
 
-async function story(tools: TestTools, kills: number): Promise<void> {
+async function story(tools: TestTools): Promise<void> {
   const programs = await programsOf(tools)
   const hosts = await startHosts(tools, serving)
   const all = lanes.map((lane) => new Lane(lane))
@@ -99,8 +99,7 @@ async function story(tools: TestTools, kills: number): Promise<void> {
   assert.is(all[lanes.indexOf('mqtt-qos-2')].repeats, 0)
 }
 
-for (const [part, kills] of sizes(test, 1, killsMax))
-  if (reason !== undefined) part.skip(name, reason)
-  else part(`${name} (kills: ${kills})`, (tools) => story(tools, kills), { deadlineMs: 600_000 + 2 * kills * everyMs })
+if (reason !== undefined) test.skip(name, reason)
+else test(name, story, { deadlineMs: 600_000 + 2 * kills * everyMs })
 
 test.run()

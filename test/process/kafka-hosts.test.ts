@@ -11,7 +11,7 @@ import { whyNoNetworks } from '../../sim/real/hosts/network.ts'
 import { Rng } from '../../sim/world/random.ts'
 import { works } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
-import { sizes, suite } from '../helper/suite.ts'
+import { suite } from '../helper/suite.ts'
 import { KafkaLedger, type Line } from './kafka-ledger.ts'
 import { addresses, everyMs, login, reach as reachOn, startHosts } from './three-hosts.ts'
 
@@ -20,7 +20,7 @@ const name = 'Kafka clients on three hosts copy each record exactly once, while 
 const hasClient = await works(['python3', '-c', 'import confluent_kafka'])
 const reason = whyNoNetworks() ?? (hasClient ? undefined : 'python3 with confluent-kafka is not here')
 
-const faultsMax = process.env.GRAPEVINE_SOAK ? 60 : 3
+const faults = process.env.GRAPEVINE_SOAK ? 60 : 3
 /** The longer cuts outlast the session of a group member, which is six seconds. */
 const cutMs = { min: 3_000, max: 8_000 }
 const connection = {
@@ -50,7 +50,7 @@ function progressOf(hosts: readonly Host[], ledger: KafkaLedger): () => boolean 
   return () => counts().every((count, at) => count > (before[at] ?? 0))
 }
 
-async function disturb(hosts: readonly Host[], ledger: KafkaLedger, faults: number): Promise<void> {
+async function disturb(hosts: readonly Host[], ledger: KafkaLedger): Promise<void> {
   const random = new Rng(1)
   const begun = Date.now()
   const seconds = () => ((Date.now() - begun) / 1_000).toFixed(1)
@@ -76,42 +76,41 @@ function summaryOf(ledger: KafkaLedger): string {
   return events.map((event) => `${ledger.count(event)} ${event}`).join(', ')
 }
 
-for (const [part, faults] of sizes(test, 1, faultsMax))
-  if (reason !== undefined) part.skip(name, reason)
-  else
-    part(
-      `${name} (faults: ${faults})`,
-      async (tools) => {
-        const hosts = await startHosts(tools, (address) => [
-          '--serve',
-          `kafka=${address}:9092`,
-          '--kafka-advertise',
-          address,
-        ])
-        const ledger = new KafkaLedger()
-        const phases = tools.dir()
-        const program = join(import.meta.dirname, 'kafka-hosts.py')
-        for (const host of hosts)
-          host.run<Line>(['python3', program, host.name, phases, JSON.stringify(connection)], (line) =>
-            ledger.add(host.name, line),
-          )
-        const isWorking = () => hosts.every((host) => ledger.count('aborted', host.name) > 0)
-        await reach(hosts, ledger, isWorking, 'every host has aborted a transaction')
+if (reason !== undefined) test.skip(name, reason)
+else
+  test(
+    name,
+    async (tools) => {
+      const hosts = await startHosts(tools, (address) => [
+        '--serve',
+        `kafka=${address}:9092`,
+        '--kafka-advertise',
+        address,
+      ])
+      const ledger = new KafkaLedger()
+      const phases = tools.dir()
+      const program = join(import.meta.dirname, 'kafka-hosts.py')
+      for (const host of hosts)
+        host.run<Line>(['python3', program, host.name, phases, JSON.stringify(connection)], (line) =>
+          ledger.add(host.name, line),
+        )
+      const isWorking = () => hosts.every((host) => ledger.count('aborted', host.name) > 0)
+      await reach(hosts, ledger, isWorking, 'every host has aborted a transaction')
 
-        await disturb(hosts, ledger, faults)
+      await disturb(hosts, ledger)
 
-        writeFileSync(join(phases, 'drain'), '')
-        await reach(hosts, ledger, () => ledger.count('drained') === hosts.length, 'all orders are acknowledged')
-        const readTo = (readers: number) =>
-          reach(hosts, ledger, () => ledger.readersAtEnd === readers, `${readers} readers have read all records`)
-        // The violations explain a timeout better than the timeout's own message.
-        const judge = () => assert.equal(ledger.violations().slice(0, 20), [])
-        await readTo(hosts.length).finally(judge)
-        writeFileSync(join(phases, 'reread'), '')
-        await readTo(2 * hosts.length).finally(judge)
-        process.stdout.write(`${summaryOf(ledger)}\n`)
-      },
-      { deadlineMs: 300_000 + 2 * faults * everyMs },
-    )
+      writeFileSync(join(phases, 'drain'), '')
+      await reach(hosts, ledger, () => ledger.count('drained') === hosts.length, 'all orders are acknowledged')
+      const readTo = (readers: number) =>
+        reach(hosts, ledger, () => ledger.readersAtEnd === readers, `${readers} readers have read all records`)
+      // The violations explain a timeout better than the timeout's own message.
+      const judge = () => assert.equal(ledger.violations().slice(0, 20), [])
+      await readTo(hosts.length).finally(judge)
+      writeFileSync(join(phases, 'reread'), '')
+      await readTo(2 * hosts.length).finally(judge)
+      process.stdout.write(`${summaryOf(ledger)}\n`)
+    },
+    { deadlineMs: 300_000 + 2 * faults * everyMs },
+  )
 
 test.run()

@@ -10,7 +10,7 @@ import { whyNoNetworks } from '../../sim/real/hosts/network.ts'
 import { compiled } from '../client/jms/java.ts'
 import { works } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
-import { sizes, suite, type TestTools } from '../helper/suite.ts'
+import { suite, type TestTools } from '../helper/suite.ts'
 import { type Line, PulsarLedger, topics } from './pulsar-ledger.ts'
 import { addresses, everyMs, killInTurn, login, reach, startHosts } from './three-hosts.ts'
 
@@ -19,7 +19,7 @@ const name = 'Pulsar clients on three hosts lose no message and keep each key in
 const hasClient = await works(['python3', '-c', 'import pulsar'])
 const reason = whyNoNetworks() ?? (hasClient ? undefined : 'python3 with pulsar-client is not here')
 
-const killsMax = process.env.GRAPEVINE_SOAK ? 30 : 3
+const kills = process.env.GRAPEVINE_SOAK ? 30 : 3
 const hasJava = process.env.GRAPEVINE_JAVA === '1'
 const url = `pulsar+ssl://${addresses.map((address) => `${address}:6651`)}`
 const place = (file: string) => join(import.meta.dirname, file)
@@ -31,7 +31,7 @@ async function programsOf(tools: TestTools): Promise<Record<string, readonly str
   return { python, java: java('PulsarHost') }
 }
 
-async function story(tools: TestTools, kills: number): Promise<void> {
+async function story(tools: TestTools): Promise<void> {
   const programs = await programsOf(tools)
   const hosts = await startHosts(tools, (address) => ['--serve', `pulsar=${address}:6651,pulsar-admin=127.0.0.1:8080`])
   const ledger = new PulsarLedger(Object.keys(programs))
@@ -66,8 +66,7 @@ async function story(tools: TestTools, kills: number): Promise<void> {
   process.stdout.write(`${ledger}\n`)
 }
 
-for (const [part, kills] of sizes(test, 1, killsMax))
-  if (reason !== undefined) part.skip(name, reason)
-  else part(`${name} (kills: ${kills})`, (tools) => story(tools, kills), { deadlineMs: 600_000 + 2 * kills * everyMs })
+if (reason !== undefined) test.skip(name, reason)
+else test(name, story, { deadlineMs: 600_000 + 2 * kills * everyMs })
 
 test.run()

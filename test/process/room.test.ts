@@ -8,7 +8,7 @@ import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
-import { sizes, suite, type TestTools } from '../helper/suite.ts'
+import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import type { Commands } from './room-peer.ts'
 
@@ -104,11 +104,11 @@ test(
       sent += await sender.ask('send', bytes / 16)
       await until(async () => (await worker.ask('done')).jobs >= sent, waitMs, 'all jobs done')
     }
-    const folderSizes = () => machines.map((machine) => machine.bytesIn())
-    await until(() => Math.max(...folderSizes()) < folderBytesMax, waitMs, 'small folders')
+    const sizes = () => machines.map((machine) => machine.bytesIn())
+    await until(() => Math.max(...sizes()) < folderBytesMax, waitMs, 'small folders')
     const controlSizes = machines.map((machine) => machine.bytesIn(join('topics', '=0groups')))
     console.log(
-      `${sent} jobs, ${inMiB([bytes])}: folders of ${inMiB(folderSizes())}, control topics of ${inMiB(controlSizes)}`,
+      `${sent} jobs, ${inMiB([bytes])}: folders of ${inMiB(sizes())}, control topics of ${inMiB(controlSizes)}`,
     )
     assert.ok(Math.max(...controlSizes) < 8 * MiB)
     assert.equal((await worker.ask('done')).texts, [])
@@ -124,30 +124,28 @@ test(
   deadline,
 )
 
-for (const [part, [first, all]] of sizes(test, [15, 30], isSoak ? [2_000, 20_000] : [60, 240]))
-  part(
-    `${all} deleted queues leave neither memory nor files`,
-    async (tools) => {
-      const machines = await threeMachines(tools)
-      const useAndMeasure = async (prefix: string, count: number) => {
-        await Promise.all(
-          machines.map((machine, i) => machine.ask('useQueues', `${prefix}-${i}`, Math.ceil(count / 3))),
-        )
-        const hasQueues = ({ files }: Machine) => files.some((file) => file.includes(prefix))
-        await until(() => !machines.some(hasQueues), waitMs, 'the folders of all queues gone')
-        // Gossip remembers messages for two minutes, and gateways and publishers forget every five seconds.
-        await sleep(isSoak ? 150_000 : 6_000)
-        const heaps = await Promise.all(machines.map((machine) => machine.ask('heapBytes')))
-        const files = machines.map((machine) => machine.files.length)
-        console.log(`${count} more queues: heaps of ${inMiB(heaps)}, ${files.join(', ')} files`)
-        return [...heaps, ...files]
-      }
-      const before = await useAndMeasure('early', first)
-      const after = await useAndMeasure('late', all - first)
-      const growth = `${before} became ${after}, with the files ${machines.map(({ files }) => files).join(' and ')}`
-      for (const [i, value] of after.entries()) assert.ok(value <= 1.2 * (before[i] ?? 0), growth)
-    },
-    deadline,
-  )
+test(
+  'deleted queues leave neither memory nor files',
+  async (tools) => {
+    const [first, all] = isSoak ? [2_000, 20_000] : [60, 240]
+    const machines = await threeMachines(tools)
+    const useAndMeasure = async (prefix: string, count: number) => {
+      await Promise.all(machines.map((machine, i) => machine.ask('useQueues', `${prefix}-${i}`, Math.ceil(count / 3))))
+      const hasQueues = ({ files }: Machine) => files.some((file) => file.includes(prefix))
+      await until(() => !machines.some(hasQueues), waitMs, 'the folders of all queues gone')
+      // Gossip remembers messages for two minutes, and gateways and publishers forget every five seconds.
+      await sleep(isSoak ? 150_000 : 6_000)
+      const heaps = await Promise.all(machines.map((machine) => machine.ask('heapBytes')))
+      const files = machines.map((machine) => machine.files.length)
+      console.log(`${count} more queues: heaps of ${inMiB(heaps)}, ${files.join(', ')} files`)
+      return [...heaps, ...files]
+    }
+    const before = await useAndMeasure('early', first)
+    const after = await useAndMeasure('late', all - first)
+    const growth = `${before} became ${after}, with the files ${machines.map(({ files }) => files).join(' and ')}`
+    for (const [i, value] of after.entries()) assert.ok(value <= 1.2 * (before[i] ?? 0), growth)
+  },
+  deadline,
+)
 
 test.run()

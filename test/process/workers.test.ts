@@ -1,7 +1,7 @@
 /**
  * Eight processes work off two queues, and one of them is killed every three seconds and replaced: every job is done and acknowledged, and what is
  * done twice is what somebody had in hands as it was killed, or as its lease ran out since the machine stood still: that one is told so by
- * `LeaseLost`. In the second queue, which has `fifo`, each of 100 keys stays in order besides. A short slice runs in CI;
+ * `LeaseLost`. In the second queue, which has `fifo`, each of 100 keys stays in order besides. A short slice runs by default;
  * GRAPEVINE_SOAK=1 works off 20,000 jobs of each, ten times. How long it took until others had what a killed one had in hands is printed:
  * whoever is to take over may be killed as well. Takeovers alone are measured in the long form, with 50 kills one after the other beside the
  * same work.

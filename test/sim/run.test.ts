@@ -9,10 +9,10 @@ import { passing, patient, testPlan, testRegressions, testSeeds } from './seeds.
 
 const test = suite('sim')
 
-testSeeds(test, {
-  allFaults: [0, 4],
+// `workloads.test.ts` gives CI a short run of each workload.
+testSeeds(test, { allFaults: [0, 4], deletions: [0, 2] })
+testSeeds(test.release, {
   focus: [1, 2],
-  deletions: [0, 2],
   gateways: [1, 2],
   kafka: [1, 2],
   mqtt: [1, 2],
@@ -20,14 +20,18 @@ testSeeds(test, {
   commits: [1, 2],
   sharing: [1, 2],
 })
-testPlan(test, 'all faults, and so many peers that not all are friends', drawPlan(50, { peers: 12, seconds: 20 }))
 testPlan(
-  test,
+  test.release,
+  'all faults, and so many peers that not all are friends',
+  drawPlan(50, { peers: 12, seconds: 20 }),
+)
+testPlan(
+  test.release,
   'a bit that flips in a reported range just before its repair needs no report',
   drawPlan(905, { peers: 3, seconds: 30, faults: ['power', 'kill', 'bitflip', 'truncate', 'fulldisk'] }),
 )
 testPlan(
-  test,
+  test.release,
   'a bit that flips during its sync does not make the confirmation early',
   drawPlan(397, { peers: 3, seconds: 30, faults: ['power', 'kill', 'bitflip', 'truncate', 'fulldisk'] }),
 )

@@ -23,11 +23,13 @@ export function testPlan(test: Suite, name: string, plan: Plan): void {
   test(`no violation: ${name}`, () => passing(plan), patient)
 }
 
-/** Runs the plans that once failed. */
+/** Runs the plans that once failed. CI has those with up to three peers and 25 seconds of faults. */
 export function testRegressions(test: Suite, { isSoak }: { isSoak: boolean }): void {
+  const isShort = ({ peers, safetyMs }: Plan) => peers.length <= 3 && safetyMs <= 25_000
   const saved = JSON.parse(readFileSync(new URL('../../sim/regression.json', import.meta.url), 'utf8'))
   for (const [at, { story, plan, isSoak: its = false }] of saved.entries())
-    if (its === isSoak) testPlan(test, `regression ${at + 1}, ${story.slice(0, 60)}`, plan)
+    if (its === isSoak)
+      testPlan(isShort(plan) ? test : test.release, `regression ${at + 1}, ${story.slice(0, 60)}`, plan)
 }
 
 /** Odd seeds run under the fault atlas, and even seeds with any damage. */
@@ -35,8 +37,8 @@ function planOf(seed: number, wish: Wish): Plan {
   return drawPlan(seed, { ...wish, damage: seed % 2 === 1 ? 'survivable' : 'any' })
 }
 
-export function testSeeds(test: Suite, seeds: Seeds): void {
-  const each = ([from, to]: [number, number]) => Array.from({ length: to - from }, (_, at) => from + at)
+export function testSeeds(test: Suite, seeds: Partial<Seeds>): void {
+  const each = ([from, to]: [number, number] = [0, 0]) => Array.from({ length: to - from }, (_, at) => from + at)
   for (const seed of each(seeds.allFaults))
     testPlan(test, `all faults, seed ${seed}`, planOf(seed, { peers: 3 + (seed % 3), seconds: 10 }))
   for (const focus of focuses)

@@ -133,6 +133,10 @@ test(
   async ({ use }) => {
     const peer = await peerOf(use)
     const { listener } = use(await openStomp({ peer }))
+    // These clients never close their side after DISCONNECT.
+    const { clientCloseMs } = limits
+    use(() => Object.assign(limits, { clientCloseMs }))
+    Object.assign(limits, { clientCloseMs: 0 })
     const draw = random(1)
     const answers = new Set<string>()
     for (let round = 0; round < (process.env.GRAPEVINE_SOAK === undefined ? 300 : 10_000); round++) {

@@ -107,18 +107,17 @@ const [first, last] = (process.env.GROUP_SEEDS ?? '').split('-').map(Number)
 const seeds = first ? Array.from({ length: (last ?? first) - first + 1 }, (_, i) => first + i) : [6, 8]
 const limits = { deadlineMs: 120_000 }
 for (const seed of seeds) {
-  const part = seed === seeds[0] ? test : test.release
-  part(
+  test(
     `seed ${seed}: with a quorum, keys stay in order and nothing is done twice under any trouble`,
     () => live(seed, { type: 'key-shared', quorum: true }),
     limits,
   )
-  part(
+  test(
     `seed ${seed}: by default, no record is lost under any trouble`,
     () => live(seed, { type: 'key-shared' }),
     limits,
   )
-  part(
+  test(
     `seed ${seed}: a shared group loses nothing either`,
     () => live(seed, { type: 'shared', quorum: seed % 2 === 0 }),
     limits,
