@@ -108,11 +108,11 @@ async function openOnce(options: PlaceOptions): Promise<Opened> {
   }
   const data = options.data ?? null
   const isNew = data !== null && !existsSync(data)
-  const peer = await createPeer({ ...peerOptionsOf(options), data, role: 'guest' })
+  const peer = await createPeer({ ...peerOptionsOf(options), data, role: 'guest', temporary: true, logLevel: 'silent' })
   const isAlone = !options.discovery && !options.join && !options.listen
   if (isNew) warn(`there was no data directory ${data}, so a new one was created`)
   if (data !== null && isAlone) warnOfIsolation(peer)
-  return { peer, kind: data === null ? 'memory' : 'folder', isAlone, end: () => endOf(peer) }
+  return { peer, kind: data === null ? 'memory' : 'folder', isAlone, end: () => endOf(peer, data === null) }
 }
 
 /** Runs `act` with the command's peer. Rejects with `ApiFailed` if a temporary peer in memory finds no other peer. */
@@ -153,9 +153,11 @@ function refusalOf({
   return new GrapevineError('InvalidOption', sentence, { option })
 }
 
-async function endOf(peer: Peer): Promise<void> {
+async function endOf(peer: Peer, isInMemory = false): Promise<void> {
   try {
     await peer.drain()
+    if (isInMemory)
+      for (const each of (await peer.status()).troubles) if (each.type === 'not-handed-over') warn(each.reason)
   } finally {
     await peer.close()
   }

@@ -43,7 +43,15 @@ export async function restoreOne(cluster: Peer, wanted: Wanted): Promise<number>
   try {
     const { missing = [] } = await restoreBackup({ file, data, newId: true, signal })
     const mesh = randomBytes(32).toString('hex')
-    const peer = await createPeer({ data, mesh, changeMesh: true, listen: [], discover: false, neverAlone: false })
+    const peer = await createPeer({
+      data,
+      mesh,
+      changeMesh: true,
+      listen: [],
+      discover: false,
+      neverAlone: false,
+      logLevel: 'silent',
+    })
     try {
       const source = inside(peer, peer.namespace(namespace))
       const fullName = storedNameOf(namespace, name)

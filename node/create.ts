@@ -58,6 +58,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     collectGarbage,
     openFiles,
     log,
+    warn: options.logLevel === undefined ? (message) => process.emitWarning(message, 'GrapevineWarning') : undefined,
     meter: metrics,
     tracer: tracing?.hops,
   }

@@ -28,8 +28,9 @@ export const peer: Noun = {
     'Manage the members of the cluster. There is no `peer set`, because the name and settings of a peer are options of `grapevine up`: restart the peer to change them.',
   verbs: {
     list: {
-      description: 'List the members of the cluster, including those that are not running.',
-      define: (command) => command.action(list),
+      description: 'List the members of the cluster, including those that are not running, and below them the guests.',
+      define: (command) =>
+        command.option('--guests', 'list only the guests. With --json, they are not listed otherwise').action(list),
     },
     show: {
       description:

@@ -34,10 +34,15 @@ async function show(options: PlaceOptions): Promise<void> {
 async function rotate(options: PlaceOptions & { without?: string[] }): Promise<void> {
   const rotation = await withPeer(options, ({ peer }) => peer.secret.rotate({ without: options.without }))
   if (options.json) return writeJson(rotation)
-  const rows = rotation.peers.map((peer) => [peerText(peer), peer.state])
+  const rows = rotation.peers.map((peer) => [
+    peerText(peer),
+    peer.isAbsentGuest ? 'excluded (absent guest)' : peer.state,
+  ])
   await write(table(['PEER', 'SECRET'], rows))
   note(`Rotated the cluster secret to generation ${rotation.generation}. \`grapevine secret show\` prints it.`)
   note('If the list has a peer that you do not know, rotate again and name that peer in --without.')
+  if (rotation.peers.some(({ isAbsentGuest }) => isAbsentGuest))
+    note('The absent guests are locked out. Restart each of them with the new secret, or with a new invite.')
   const pending = rotation.peers.filter(({ state }) => state === 'pending').length
   if (pending > 0) note(`${countOf(pending, 'peer')} will accept the old secret until reconnected to the cluster.`)
 }

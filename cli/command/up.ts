@@ -42,6 +42,7 @@ interface UpOptions extends PlaceOptions {
   changeMesh?: boolean
   name?: string
   zone?: string
+  role?: PeerOptions['role']
   announce?: string[]
   carry?: string[]
   keep?: number
@@ -106,6 +107,12 @@ export function addUp(program: Command): void {
     )
     .option('--name <text>', 'the name of this peer in lists and in the web console (default: the host name)')
     .option('--zone <name>', 'the rack or site of this peer. Replicas and voters are spread over zones')
+    .addOption(
+      new Option(
+        '--role <role>',
+        'a guest is neither a replica nor a voter, and stores only what it uses, so it can be offline without harm to the cluster. A member that restarts as a guest first hands over (default: peer)',
+      ).choices(['peer', 'guest']),
+    )
     .option(
       '--announce <multiaddr>',
       'a public address at which other peers reach this peer, such as a forwarded port or a reverse proxy (repeatable)',
@@ -135,7 +142,7 @@ export function addUp(program: Command): void {
     .option('--no-never-alone', 'let a peer that is cut off confirm alone again (the default of a new cluster)')
     .option(
       '--never-drop',
-      'keep the unacknowledged messages of all queues and durable subscribers despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
+      'keep the unacknowledged messages of all queues and durable subscribers, and records that no other replica has yet, despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
     )
     .option(
       '--min-free-disk <size>',
@@ -343,6 +350,7 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     strict: options.strict,
     name,
     zone: options.zone,
+    role: options.role,
     announce: options.announce,
     syncEveryMs: syncEvery,
     retention: { maxAgeMs: maxAge, maxBytes },

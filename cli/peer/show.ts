@@ -1,12 +1,14 @@
 /** `grapevine peer list` and `grapevine peer show`. */
-import { GrapevineError, type Member } from '../../node/index.ts'
+import { GrapevineError, type Guest, type Member } from '../../node/index.ts'
 import { notFound } from '../existing.ts'
 import { type PlaceOptions, withPeer } from '../open.ts'
 import { agoText, byteText, peerText, table, write, writeJson } from '../output.ts'
 
-export async function list(options: PlaceOptions): Promise<void> {
-  const members = await withPeer(options, ({ peer }) => peer.peers())
-  members.sort((a, b) => (a.name ?? a.id).localeCompare(b.name ?? b.id, 'en', { numeric: true }))
+export async function list(options: PlaceOptions & { guests?: boolean }): Promise<void> {
+  const [members, { guests = [] }] = await withPeer(options, ({ peer }) => Promise.all([peer.peers(), peer.status()]))
+  for (const peers of [members, guests])
+    peers.sort((a, b) => (a.name ?? a.id).localeCompare(b.name ?? b.id, 'en', { numeric: true }))
+  if (options.guests) return options.json ? writeJson(guests) : write(guestTable(guests))
   if (options.json) return writeJson(members)
   const hasZones = members.some(({ zone }) => zone !== undefined)
   const zoneColumn = (text: string) => (hasZones ? [text] : [])
@@ -29,6 +31,12 @@ export async function list(options: PlaceOptions): Promise<void> {
     'DECIDES NAMES',
   ]
   await write(table(head, rows))
+  if (guests.length > 0) await write(`\n${guestTable(guests)}`)
+}
+
+function guestTable(guests: readonly Guest[]): string {
+  const rows = guests.map((guest) => [peerText(guest), guest.state, guest.isInMemory ? 'memory' : 'disk'])
+  return table(['GUEST', 'STATE', 'STORAGE'], rows)
 }
 
 export async function show(name: string, options: PlaceOptions): Promise<void> {

@@ -65,6 +65,11 @@ export interface ErrorData {
     reason: 'open' | 'removed' | 'old-version' | 'no-majority' | 'in-progress' | 'full'
     peers: string[]
   }
+  /**
+   * A peer without a data directory has never met its cluster, and its handshakes with `address` keep failing. Check
+   * the cluster secret and the address.
+   */
+  JoinRefused: { address: string }
   /** An invite that expires cannot be used, or cannot be issued. */
   InviteRefused: { reason: 'unknown' | 'expired' | 'used' | 'unreachable' | 'open' | 'full' }
   /** The topic or queue was deleted while it was being read or written. Using it again creates a new, empty one. */

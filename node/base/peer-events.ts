@@ -17,12 +17,12 @@ const isTrouble = new Set<PeerEvent['type']>([...severeEvents, 'refused', 'login
 export class PeerEvents {
   readonly stream: EventStream<PeerEvent> = new EventStream()
   readonly troubles: PeerEvent[] = []
-  readonly #ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter'>
+  readonly #ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter' | 'warn'>
   /** The cause and the time of the last failed disk write. */
   #refused: { by: 'full' | 'failing'; at: number } | undefined
   #endLowOnDisk: (() => void) | undefined
 
-  constructor(ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter'>) {
+  constructor(ports: Pick<Ports<Timers>, 'clock' | 'log' | 'meter' | 'warn'>) {
     this.#ports = ports
   }
 
@@ -60,6 +60,20 @@ export class PeerEvents {
       const at = this.troubles.indexOf(event)
       if (at >= 0) this.troubles.splice(at, 1)
     }
+  }
+
+  /** Like `report`, for a danger to confirmed records, of which an application must hear even without a listener. */
+  warn(event: Untimed<PeerEvent> & { reason: string }): () => void {
+    this.#ports.warn?.(event.reason)
+    return this.report({ ...event, time: this.#ports.clock.now() })
+  }
+
+  /** Reports records that were removed before their first copy. `troubles` keeps one event for each topic. */
+  readonly onUnsentRemoved = (topic: TopicName, records: number): void => {
+    const reason = `A limit on age, size or memory has removed records of ${topic} that no other replica had (${records} so far).`
+    if (!this.troubles.some(({ type }) => type === 'unsent-removed')) this.#ports.warn?.(reason)
+    const event: PeerEvent = { type: 'unsent-removed', topic, records, reason, time: this.#ports.clock.now() }
+    this.#replace(event, (other) => other.type === event.type && other.topic === topic)
   }
 
   /** Reports that a limit was reached. Call the returned function when the work resumes. */

@@ -169,6 +169,8 @@ export interface Ports<C extends Timers = Clock> {
   /** Without this port, the peer neither uses nor offers relays. */
   wideArea?: WideArea
   log: Record<'info' | 'warn', (fields: object, message: string) => void>
+  /** Warns an application that may read neither the events nor the log. */
+  warn?: ((message: string) => void) | undefined
   /** Whether the CPU has been busy recently, so that incoming messages may have been delayed. Default: always false. */
   isBusy?(): boolean
   /** Counts the open files and sockets of the process. Resolves with undefined if the system does not tell. */

@@ -24,7 +24,7 @@ export function isSystemError(error: unknown): boolean {
 /** The disk is full, failing or closed. Reads and the state database reject with the system's own errors. */
 export const diskErrors: Expected = ['StorageFull', 'StorageFailed', 'DamageError', 'PeerClosed', isSystemError]
 const goneErrors: Expected = ['TopicDeleted', 'GroupDeleted', 'SubscriptionDeleted', 'NoLog', 'LogSuperseded']
-const meshErrors: Expected = ['ConfirmTimeout', 'ReadTimeout', 'NoMajority']
+const meshErrors: Expected = ['ConfirmTimeout', 'ReadTimeout', 'NoMajority', 'JoinRefused']
 const refusals: Expected = ['QueueFull', 'RegistryFull', 'GroupConflict', 'GroupInUse', 'FolderInvalid']
 /** Any use of a topic, queue or log can fail with these errors. */
 export const operatingErrors: Expected = [...diskErrors, ...goneErrors, ...meshErrors, ...refusals]

@@ -79,14 +79,14 @@ export interface PeerOptions {
    */
   expectPeers?: number
   /**
-   * Changes a setting of the whole cluster. If true, every confirmation waits until another peer has the record on its
-   * disk, once the cluster has or expects two members with disks. If false, a peer that is cut off confirms alone.
+   * Changes a setting of the whole cluster. If true, every confirmation waits until two disks have the record, once the
+   * cluster has or expects two members with disks. If false, a peer that is cut off confirms alone.
    * By default, the cluster keeps its setting, which is false at first.
    */
   neverAlone?: boolean
   /**
-   * If true, neither `retention` nor the memory limit removes unacknowledged messages from a queue. At a size limit,
-   * sends fail with `QueueTooLong` instead. Default: false.
+   * If true, neither `retention` nor the memory limit removes unacknowledged messages from a queue, or records that
+   * no other replica has yet. At a size limit, sends fail with `QueueTooLong` instead. Default: false.
    */
   neverDrop?: boolean
   /** Publishers are blocked while the disk has less free space. Default: 256 MiB, or a tenth of a smaller disk. */
@@ -107,8 +107,16 @@ export interface PeerOptions {
    * three zones survives the loss of a whole zone. Default: none.
    */
   zone?: string
-  /** `guest` marks a short-lived peer, which is never chosen as a replica. Default: `peer`. */
+  /**
+   * A `guest` is neither a replica nor a voter, and stores only what it uses. On the data directory of a member, it
+   * first hands over that member's votes and replicas. Default: `peer`.
+   */
   role?: 'peer' | 'guest'
+  /**
+   * If true, the cluster does not remember this guest, and the member whose data directory it borrows stays a member.
+   * Needs `role: 'guest'`. Default: false.
+   */
+  temporary?: boolean
   /**
    * Whether the peer discovers other peers automatically. It searches this machine, and also the local network if it
    * listens beyond loopback. Default: true.
@@ -126,7 +134,10 @@ export interface PeerOptions {
   retention?: { maxAgeMs?: number; maxBytes?: number }
   /** If true, creates OpenTelemetry spans, and adds the trace context to the headers of records. Default: false. */
   tracing?: boolean
-  /** The level of the JSON log that the peer writes to standard error. Default: `silent`. */
+  /**
+   * The level of the JSON log that the peer writes to standard error. By default, the peer writes no log, but emits a
+   * process warning when confirmed records are in danger.
+   */
   logLevel?: LogLevel
   /** If false, the log leaves out events without a stack trace, for a program that prints them. Default: true. */
   logEvents?: boolean
@@ -194,6 +205,7 @@ const shape = z.strictObject({
   name: label,
   zone: label,
   role: z.enum(['peer', 'guest']).default('peer').describe("takes 'peer' or 'guest'"),
+  temporary: flag(false),
   discover: flag(true),
   confirmTimeoutMs: duration.default(limits.confirmTimeoutMs).describe('takes milliseconds above 0'),
   retention: z.custom<object>(isPlainObject).default({}).describe('takes { maxAgeMs, maxBytes }'),
@@ -213,6 +225,7 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   if (!isPlainObject(options))
     throw invalidOption('options', `takes an object such as { data: './data' }, not ${shown(options)}`)
   const { open, mesh, ...rest } = checkOptions(shape, options, { hidesValues: true })
+  if (rest.temporary && rest.role !== 'guest') throw invalidOption('temporary', "needs `role: 'guest'`")
   const retention = checkOptions(retentionShape, rest.retention, { parent: 'retention', hidesValues: true })
   const listen = rest.listen.length > 0 || options.listen ? rest.listen : ['/ip4/127.0.0.1/tcp/0']
   for (const address of listen) checkAddress('listen', address)

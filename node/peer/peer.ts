@@ -211,6 +211,7 @@ class RunningPeer implements Peer {
     await this.#running.store.space.measure()
     const { host, store, presence, friends, placement, broker, secondDisk } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
+    const guests = this.#running.membership.list.guests()
     const ignoringAcls = broker.users.ignoringAcls()
     return {
       id: host.id,
@@ -226,6 +227,9 @@ class RunningPeer implements Peer {
       reachability: friends.reachability(),
       neverAlone: secondDisk.isOn,
       confirmedAlone: secondDisk.loneRecords,
+      production: this.#assembly.options.production,
+      ...(placement.unsent.removed > 0 && { unsentRemoved: placement.unsent.removed }),
+      ...(guests.length > 0 && { guests }),
       ...(ignoringAcls.length > 0 && { ignoringAcls }),
       troubles: [...this.#assembly.events.troubles],
       peersKnown: [...presence.cards()].length,
@@ -477,6 +481,7 @@ class RunningPeer implements Peer {
     broker.dismissClients()
     await topics.drain(late.promise)
     await Promise.race([logs.queues.flushed(), late.promise])
+    await this.#running.membership.handover.drain(late.promise)
     await Promise.race([handingOver, late.promise])
     timer.cancel()
   }

@@ -4,9 +4,8 @@ import type { Mutant } from './mutant.ts'
 export const confirmWithoutWaiting: Mutant = {
   name: 'confirm-without-waiting',
   file: 'node/messaging/topic/confirm.ts',
-  find: '    if (copies >= this.#need(confirmOptions.confirm) && !this.#unmetRule(feed, seq, confirmOptions))\n      return Promise.resolve(copies)\n    if (this.#closed)',
-  replace:
-    '    if (copies >= 0) return Promise.resolve(Math.max(copies, this.#need(confirmOptions.confirm)))\n    if (this.#closed)',
+  find: '    if (copies !== undefined) return Promise.resolve(copies)\n',
+  replace: '    if (seq >= 0) return Promise.resolve(copies ?? this.#need(confirmOptions.confirm))\n',
   breaks: 'G1',
   why: 'copies are told that do not exist',
 }

@@ -29,6 +29,8 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     keep: 3,
     expectPeers: 1,
     neverDrop: false,
+    production: false,
+    temporary: false,
     strict: false,
     carry: [],
     role: 'peer',
@@ -143,6 +145,15 @@ test('an announced address must be one that other peers can dial', () => {
     '/dns/example.org/tcp/443/wss',
   ]
   assert.equal(checkPeerOptions({ announce }).announce, announce)
+})
+
+test('production turns on the safety options, and needs a secret and a disk', () => {
+  const given = { production: true, data: 'data', mesh: 'secret' }
+  const { neverAlone, neverDrop, expectPeers } = checkPeerOptions(given)
+  assert.equal([neverAlone, neverDrop, expectPeers], [true, true, 3])
+  assert.is(checkPeerOptions({ ...given, expectPeers: 1 }).expectPeers, 1)
+  for (const wrong of [{ data: null }, { mesh: undefined }, { neverAlone: false }, { neverDrop: false }])
+    assert.throws(() => checkPeerOptions({ ...given, ...wrong }), /option `production`/)
 })
 
 test.run()

@@ -29,8 +29,10 @@ export function shortfallFindings({ shortfalls = [], members = [], queues = [], 
   })
 }
 
-export function singleReplicaFindings({ status, mesh = [], topics = [] }: Facts): Finding[] {
-  const peers = mesh.filter(({ role }) => role === 'peer').length
+export function singleReplicaFindings({ status, mesh = [], topics = [], members = [] }: Facts): Finding[] {
+  const inMemory = members.flatMap(({ id, isInMemory }) => (isInMemory ? id : []))
+  const noReplicas = inMemory.length < members.length ? inMemory : []
+  const peers = mesh.filter(({ id, role }) => role === 'peer' && !noReplicas.includes(id)).length
   const single = topics.filter(({ held, records, carriers }) => held !== 'none' && records > 0 && carriers <= 1)
   if (peers < 2 || single.length === 0) return []
   const names = listOf(single.map(({ name }) => name))

@@ -28,6 +28,10 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
         `${trouble.file} in the data directory holds the records of another topic. It was copied or renamed, and the peer ignores it.`,
         'Stop the peer. Restore the original name of the directory, or move it out of `topics`. Then start the peer again.',
       )
+    case 'not-joined':
+      return wrong('not-joined', trouble.reason, 'Check the addresses in --join, and the cluster secret.')
+    case 'unsent-removed':
+      return wrong('unsent-removed', trouble.reason, 'To keep such records, restart the peer with --never-drop.')
     case 'topic-full':
       return wrong(
         'topic-full',

@@ -1,12 +1,14 @@
+import type { Member } from '../types.ts'
 import { commandText } from '../wire/shell.ts'
 import { deadLetterFinding, unattendedFinding } from './backlog.ts'
 import type { Facts } from './facts.ts'
 import { type Finding, many, risk } from './finding.ts'
 
-export function workFindings({ groups = [], queues = [], inventory, status }: Facts): Finding[] {
+export function workFindings({ groups = [], queues = [], inventory, status, members = [] }: Facts): Finding[] {
   const classic = inventory?.queues.map(({ storedName: name, shouldMigrate }) => ({ name, shouldMigrate })) ?? queues
   return [
     ...loneFindings(status),
+    ...productionFindings(status, members),
     ...classicFindings(classic.flatMap(({ name, shouldMigrate }) => (shouldMigrate ? name : []))),
     ...groups.flatMap(({ name, topic, members, lag }) =>
       members.length === 0 && lag ? unattendedFinding(name, topic, lag) : [],
@@ -17,9 +19,18 @@ export function workFindings({ groups = [], queues = [], inventory, status }: Fa
 
 function loneFindings(status: Facts['status']): Finding[] {
   if (!status?.confirmedAlone || status.neverAlone) return []
-  const says = `This peer has confirmed ${many(status.confirmedAlone, 'record')} that no other peer had. Losing its disk at such a time loses them.`
+  const says = `This peer has confirmed ${many(status.confirmedAlone, 'record')} without a second disk. A single failure at such a time loses them.`
   const advice = 'To make the whole cluster wait for a second disk, restart any peer with `grapevine up --never-alone`.'
   return [risk('confirmed-alone', says, advice)]
+}
+
+function productionFindings(status: Facts['status'], members: readonly Member[]): Finding[] {
+  const servers = members.filter(({ isInMemory }) => !isInMemory)
+  if (status?.production !== false || servers.length < 3 || !servers.some(({ id }) => id === status.id)) return []
+  const says = `The cluster has ${servers.length} members with disks, but this peer runs without --production.`
+  const advice =
+    'Restart the peers one at a time with a cluster secret and `grapevine up --production`. Confirmations then wait for two disks, and limits refuse messages instead of dropping them.'
+  return [risk('not-production', says, advice)]
 }
 
 function classicFindings(names: readonly string[]): Finding[] {

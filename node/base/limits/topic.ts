@@ -97,6 +97,14 @@ export const topicLimits = {
   lastRecordMs: 5 * second,
   drainMs: 8 * second,
   /**
+   * The least and the longest time for which the publishes of a new peer in memory wait for the cluster in `join`. The
+   * least time applies if all addresses refuse connections. The peer then warns, and confirms from its memory.
+   */
+  joinWaitMsMin: 1.5 * second,
+  joinWaitMsMax: 10 * second,
+  /** The failed handshakes of a peer in memory that has never met its cluster. At the limit, its publishes fail. */
+  joinHandshakesMax: 3,
+  /**
    * Deleted keys that a table remembers, at 200 B each. Above the limit, the oldest deletion is forgotten, and a late
    * record may bring that key back.
    */

@@ -40,12 +40,14 @@ export interface Rotation {
   generation: number
   /** The value for the option `mesh` of a new peer. */
   secret: string
-  /** The peers that may have the new secret, and the members that were left out without having been removed. */
+  /** The peers that may have the new secret, and the peers that were left out without having been removed. */
   peers: {
     id: PeerId
     name: string | undefined
     /** A `pending` peer has not confirmed the new secret. It gets the secret when it next connects. */
     state: 'rotated' | 'pending' | 'excluded'
+    /** Set for a guest that is excluded because it was not running. It needs the new secret or a new invite. */
+    isAbsentGuest?: true
   }[]
 }
 

@@ -112,6 +112,12 @@ export interface PeerStatus {
   neverAlone?: boolean
   /** How many records this peer has confirmed without a second copy since its start, in a cluster with other disks. */
   confirmedAlone?: number
+  /** How many records this peer has removed since its start before another replica had them. Missing if none. */
+  unsentRemoved?: number
+  /** Whether this peer runs with `production`. Missing before version 0.4.0. */
+  production?: boolean
+  /** The other running guests, and all guests that have a data directory. Missing if there are none. */
+  guests?: Guest[]
   /** The members of earlier releases, if the cluster has an ACL that denies. Missing if there are none. */
   ignoringAcls?: PeerId[]
   /** The last 50 events that reported a problem since the peer started, oldest first. */
@@ -122,6 +128,16 @@ export interface PeerStatus {
   bytes: { sent: number; received: number; stored: number }
   /** The client protocols that the peer serves, such as AMQP and SQS. Undefined if it serves none. */
   serves?: ServedProtocol[]
+}
+
+/** A peer that uses the cluster, but is neither a replica nor a voter. */
+export interface Guest {
+  id: PeerId
+  name: string | undefined
+  zone?: string
+  /** `stopped` means that the guest shut down gracefully. `absent` means that it crashed or is unreachable. */
+  state: 'running' | 'stopped' | 'absent'
+  isInMemory: boolean
 }
 
 /** One listener of a peer, with its clients. */
@@ -166,9 +182,7 @@ export interface MeshPeer {
   id: PeerId
   name?: string | undefined
   version: string
-  /**
-   * A `guest` is a short-lived peer, such as one that a `grapevine` command starts. It is never chosen as a replica.
-   */
+  /** A `guest` is neither a replica nor a voter. */
   role: 'peer' | 'guest'
   addresses: string[]
   /** When the peer started. `time` is when it responded. Both come from that peer's clock, in ms since 1970. */
@@ -261,6 +275,12 @@ export type PeerEvent =
   | { type: 'identity-new'; time: number }
   /** This peer was removed from the cluster and has handed over its data. The peer closes itself after this event. */
   | { type: 'removed'; time: number }
+  /** This peer has no data directory, and has not met the cluster that `join` names. */
+  | { type: 'not-joined'; reason: string; time: number }
+  /** `drain()` has ended, but no other replica is known to have all records of these topics, of which 100 are named. */
+  | { type: 'not-handed-over'; topics: TopicName[]; reason: string; time: number }
+  /** A limit has removed records that no other replica had. `records` counts those of the topic since the start. */
+  | { type: 'unsent-removed'; topic: TopicName; records: number; reason: string; time: number }
   /** The disk is full. The event repeats every few seconds, and names only one of the affected topics. */
   | { type: 'storage-full'; topic: TopicName; time: number }
   | { type: 'storage-failed'; topic: TopicName; time: number; reason: string }

@@ -44,6 +44,12 @@ export function passingKindOf(topic: TopicName): PassingKind | undefined {
   return passing.find((prefix) => topic.startsWith(prefix))
 }
 
+/** Whether the topic holds requests, replies or the messages of temporary queues. */
+export function isRequestTopic(topic: TopicName): boolean {
+  const kind = passingKindOf(topic)
+  return kind !== undefined && !isSummed(kind)
+}
+
 /** Whether old records of this kind of topic must be summarised in a newer record before they are removed. */
 export function isSummed(kind: PassingKind): boolean {
   return kind === '$groups.' || kind === '$cursors.'

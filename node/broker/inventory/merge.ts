@@ -295,7 +295,9 @@ export class Merger {
   #copiesOf(topic: TopicName): number {
     const { me, presence, placement, members } = this.#parts
     const others = presence.carriersOf(topic).filter((peer) => !members.isUnreachable(peer))
-    return [...others, ...(placement.isCarried(topic) ? [me] : [])].filter((peer) => !members.isLeftBehind(peer)).length
+    return [...others, ...(placement.isCarried(topic) ? [me] : [])].filter(
+      (peer) => members.disks.counts(peer) && !members.isLeftBehind(peer),
+    ).length
   }
 }
 

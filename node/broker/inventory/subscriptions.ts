@@ -59,12 +59,16 @@ export async function sessionRows(parts: InventoryParts): Promise<Row<'sessions'
   return rows.sort((a, b) => (b.backlog ?? 0) - (a.backlog ?? 0)).slice(0, limits.inventorySessionsMax)
 }
 
-async function sessionsIn({ placement, presence, clock }: InventoryParts, space: Space): Promise<Row<'sessions'>[]> {
+async function sessionsIn(
+  { placement, presence, members, clock }: InventoryParts,
+  space: Space,
+): Promise<Row<'sessions'>[]> {
   const log = placement.isCarried(space.messagesTopic) ? placement.openedLog(space.messagesTopic) : undefined
   const table = (log === undefined ? space.openSessions : await space.sessions())?.table
   if (table === undefined) return []
   if (log !== undefined) await space.backlogs.update(table, log)
-  const [now, copies] = [clock.now(), 1 + presence.carriersOf(table.follower.log.topic).length]
+  const carriers = [members.me, ...presence.carriersOf(table.follower.log.topic)]
+  const [now, copies] = [clock.now(), carriers.filter((peer) => members.disks.counts(peer)).length]
   return [...table.rows.values()].flatMap((row) => {
     const { session } = row
     if (session === undefined || session.expiresMs === 0) return []

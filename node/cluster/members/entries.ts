@@ -1,6 +1,6 @@
 /**
- * Stores members in the registry. A peer that has a data directory describes itself in the entry `member/PEER`. Any
- * peer can write the entry `removed/PEER` to decommission a member. See docs/internals/claims.md.
+ * Stores members in the registry. A peer that has a data directory describes itself in the entry `member/PEER`, or in
+ * `guest/PEER`. Any peer can write the entry `removed/PEER` to decommission a peer. See docs/internals/claims.md.
  */
 import { z } from 'zod'
 import type { PeerId } from '../../base/types.ts'
@@ -9,6 +9,7 @@ import { type EntryKind, invalidName, invalidValue, parseValue } from '../regist
 import type { Registry } from '../registry/registry.ts'
 
 const memberEntries = 'member/'
+const guestEntries = 'guest/'
 const removalEntries = 'removed/'
 
 const label = z.string().regex(/^\P{C}*$/u)
@@ -19,6 +20,10 @@ const memberRecord = z.object({
   isStopped: z.boolean(),
   /** What the peer's version can do, beyond version 0.2.0. */
   features: z.array(z.string()).optional(),
+  /** The peer's option `expectPeers`, if it is above 1. */
+  expects: z.int().optional(),
+  /** Set if the member has restarted as a guest. It remains a member until it has handed over. */
+  resignation: z.enum(['begun', 'done']).optional(),
 })
 export type MemberRecord = z.infer<typeof memberRecord>
 
@@ -28,11 +33,13 @@ export type Removal = 'begun' | 'done'
 const peerShape = /^[A-Za-z0-9]{40,64}$/
 
 export const memberKinds: readonly EntryKind[] = [
-  {
-    prefix: memberEntries,
-    problemOf: (peer, value) =>
-      !peerShape.test(peer) ? invalidName : parseValue(memberRecord, value) === undefined ? invalidValue : undefined,
-  },
+  ...[memberEntries, guestEntries].map(
+    (prefix): EntryKind => ({
+      prefix,
+      problemOf: (peer, value) =>
+        !peerShape.test(peer) ? invalidName : parseValue(memberRecord, value) === undefined ? invalidValue : undefined,
+    }),
+  ),
   {
     prefix: removalEntries,
     problemOf: (peer, value) =>
@@ -40,52 +47,89 @@ export const memberKinds: readonly EntryKind[] = [
   },
 ]
 
+interface Summary {
+  readonly count: number
+  readonly expected: number
+  readonly hasRemovals: boolean
+}
+
 export class MemberEntries {
   readonly #registry: Registry
   readonly #tell: (entry: Entry) => Promise<void>
-  /**
-   * Caches the ids from the `member/` entries, because the registry can find entries by prefix only with a full scan.
-   */
-  readonly #peers = new Set<PeerId>()
+  /** The entries are cached, because the registry finds entries by prefix only with a full scan. */
+  readonly #members = new Map<PeerId, MemberRecord>()
+  readonly #guests = new Map<PeerId, MemberRecord>()
   readonly #removals = new Map<PeerId, Removal>()
-  #count: number | undefined
+  #summary: Summary | undefined
 
   /** `tell` sends an entry to the connected peers, and resolves when they have it. */
   constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
     this.#registry = registry
     this.#tell = tell
-    for (const name of [...registry.names(memberEntries), ...registry.names(removalEntries)])
+    for (const name of memberKinds.flatMap(({ prefix }) => [...registry.names(prefix)]))
       this.onEntry(registry.get(name) as Entry)
   }
 
   /** Returns the members that have a data directory, whether they are present or absent. */
   peers(): PeerId[] {
-    for (const peer of this.#peers) if (this.removalOf(peer) === 'done') this.#peers.delete(peer)
-    return [...this.#peers].filter((peer) => this.recordOf(peer) !== undefined)
+    return [...this.#members.keys()].filter((peer) => this.has(peer))
   }
 
-  /** The length of `peers()`. It is cached, because each confirmation asks. */
+  has(peer: PeerId): boolean {
+    const record = this.#members.get(peer)
+    return record !== undefined && record.resignation !== 'done' && this.removalOf(peer) !== 'done'
+  }
+
+  /** Returns the guests that have a data directory, whether they are present or absent. */
+  guests(): PeerId[] {
+    return [...this.#guests.keys()].filter((peer) => !this.has(peer) && this.removalOf(peer) !== 'done')
+  }
+
+  /** The length of `peers()`. */
   get count(): number {
-    this.#count ??= this.peers().length
-    return this.#count
+    return this.#summarised.count
   }
 
+  /** The largest number of peers that a member expects. */
+  get expected(): number {
+    return this.#summarised.expected
+  }
+
+  /** Whether a member was removed, or has become a guest. */
   get hasRemovals(): boolean {
-    return this.#removals.size > 0
+    return this.#summarised.hasRemovals
+  }
+
+  /** Cached, because each confirmation asks. */
+  get #summarised(): Summary {
+    this.#summary ??= {
+      count: this.peers().length,
+      expected: this.#members.values().reduce((most, { expects = 1 }) => Math.max(most, expects), 1),
+      hasRemovals:
+        this.#removals.keys().some((peer) => this.#members.has(peer) || !this.#guests.has(peer)) ||
+        this.#members.values().some(({ resignation }) => resignation === 'done'),
+    }
+    return this.#summary
   }
 
   recordOf(peer: PeerId): MemberRecord | undefined {
-    const entry = this.#registry.get(`${memberEntries}${peer}`)
-    return entry?.author === peer ? parseValue(memberRecord, entry.value) : undefined
+    return this.#members.get(peer)
+  }
+
+  guestRecordOf(peer: PeerId): MemberRecord | undefined {
+    return this.#guests.get(peer)
   }
 
   removalOf(peer: PeerId): Removal | undefined {
     return this.#removals.get(peer)
   }
 
-  /** Writes a member's record. Resolves when the entry is stored locally, without waiting for other peers. */
-  async describe(peer: PeerId, record: MemberRecord): Promise<void> {
-    const entry = await this.#registry.put(`${memberEntries}${peer}`, JSON.stringify(record), 0, { mayOverfill: true })
+  /** Writes a peer's record if it has changed. Resolves when the entry is stored here, before other peers have it. */
+  async describe(peer: PeerId, record: MemberRecord, as: 'member' | 'guest' = 'member'): Promise<void> {
+    const [name, value] = [`${as}/${peer}`, JSON.stringify(record)]
+    const known = this.#registry.get(name)
+    if (known?.author === peer && known.value === value) return
+    const entry = await this.#registry.put(name, value, 0, { mayOverfill: as === 'member' })
     this.#registry.tasks.run('send a registry entry', this.#tell(entry))
   }
 
@@ -93,13 +137,29 @@ export class MemberEntries {
     await this.#tell(await this.#registry.put(`${removalEntries}${peer}`, removal, 0, { mayOverfill: true }))
   }
 
-  /** Call this for each new registry entry. If the entry is about a removal, returns the peer that is being removed. */
-  onEntry({ name, value }: Entry): PeerId | undefined {
-    if (name.startsWith(memberEntries) || name.startsWith(removalEntries)) this.#count = undefined
-    if (name.startsWith(memberEntries)) this.#peers.add(name.slice(memberEntries.length) as PeerId)
-    if (!name.startsWith(removalEntries)) return undefined
-    const peer = name.slice(removalEntries.length) as PeerId
-    this.#removals.set(peer, value as Removal)
+  /** Call this for each new registry entry. Returns the peer whose membership the entry describes, if any. */
+  onEntry({ name, value, author }: Entry): PeerId | undefined {
+    const prefix = memberKinds.find((kind) => name.startsWith(kind.prefix))?.prefix
+    if (prefix === undefined) return undefined
+    const peer = name.slice(prefix.length) as PeerId
+    this.#summary = undefined
+    if (prefix === removalEntries) this.#removals.set(peer, value as Removal)
+    else {
+      const records = prefix === memberEntries ? this.#members : this.#guests
+      const record = author === peer ? parseValue(memberRecord, value) : undefined
+      if (record === undefined) records.delete(peer)
+      else records.set(peer, record)
+    }
     return peer
+  }
+
+  /** Call this when the registry drops an entry that a forgotten deletion may have outdated. */
+  onDropped(name: string): void {
+    const records = name.startsWith(memberEntries)
+      ? this.#members
+      : name.startsWith(guestEntries)
+        ? this.#guests
+        : undefined
+    if (records?.delete(name.slice(name.indexOf('/') + 1) as PeerId)) this.#summary = undefined
   }
 }

@@ -13,7 +13,8 @@ import { setBounded } from '../../base/wire/maps.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Card } from '../../network/presence/card.ts'
 import type { Presence } from '../../network/presence/presence.ts'
-import type { MemberEntries } from './entries.ts'
+import { Disks } from './disks.ts'
+import type { MemberEntries, MemberRecord } from './entries.ts'
 import type { Departure } from './voters.ts'
 
 export interface MembersOptions {
@@ -21,6 +22,8 @@ export interface MembersOptions {
   presence: Presence
   entries: MemberEntries
   expectPeers: number
+  /** The role with which this peer has started. A temporary guest leaves no trace in the registry. */
+  role: 'peer' | 'guest' | 'temporary'
   clock: Clock
   friends(): Pick<Friends, 'untried' | 'isUnreachable'>
   /**
@@ -59,6 +62,7 @@ const lookMs = 50
 
 export class Members {
   readonly entries: MemberEntries
+  readonly disks: Disks = new Disks(this)
   readonly #options: MembersOptions
   readonly #inMemory = new Set<PeerId>()
   readonly #lowOnDisk = new Set<PeerId>()
@@ -73,7 +77,7 @@ export class Members {
     this.#offPresence = options.presence.onChange((peer) => this.#onCard(peer))
   }
 
-  /** Registers this peer as a member in the registry, if it has a data directory. */
+  /** Registers this peer as a member or a guest, if it has a data directory. */
   async join(): Promise<void> {
     await this.#describe(false)
   }
@@ -100,19 +104,41 @@ export class Members {
 
   /**
    * Returns the presence cards of the present members, including this peer. Guests are omitted, but a member that
-   * announces itself as a guest during its removal is included.
+   * announces itself as a guest while it hands over is included.
    */
   cards(): Card[] {
     const { presence } = this.#options
     return [presence.self(), ...presence.cards()].filter(
-      ({ peer, role }) => role === 'peer' || this.entries.removalOf(peer) === 'begun',
+      ({ peer, role }) => role === 'peer' || this.isHandingOver(peer),
     )
+  }
+
+  /** Whether the member is being removed, or is becoming a guest. */
+  isHandingOver(peer: PeerId): boolean {
+    const { entries } = this
+    if (!entries.has(peer) && entries.guestRecordOf(peer) !== undefined) return false
+    return (entries.removalOf(peer) ?? entries.recordOf(peer)?.resignation) === 'begun'
+  }
+
+  /** Whether this peer has restarted as a guest, and still has to hand over. */
+  get isResigning(): boolean {
+    return this.#options.role === 'guest' && this.entries.has(this.me)
+  }
+
+  /** Ends the membership of this peer, which stays in the cluster as a guest. */
+  resign(): Promise<void> {
+    return this.#describe(false, 'done')
+  }
+
+  /** Whether some running members have a disk, and others have none. */
+  get isMixed(): boolean {
+    return this.disks.exist && (this.#inMemory.size > 0 || !this.disks.has(this.me))
   }
 
   /** How many members have a disk, whether they are running or not. A new cluster counts the members it expects. */
   get expectedDisks(): number {
-    const { count, hasRemovals } = this.entries
-    return count === 0 || hasRemovals ? count : Math.max(count, this.#options.expectPeers)
+    const { count, expected, hasRemovals } = this.entries
+    return count === 0 || hasRemovals ? count : Math.max(count, expected, this.#options.expectPeers)
   }
 
   /** Returns the members, present or absent, whose version has no queues on logs. */
@@ -122,11 +148,6 @@ export class Members {
       .filter((peer) => !this.entries.recordOf(peer)?.features?.includes(logQueues))
     const running = this.cards().filter(({ version }) => /^0\.[12]\./.test(version))
     return [...new Set([...registered, ...running.map(({ peer }) => peer)])]
-  }
-
-  /** The cards of version 0.1.0 do not say this, so only a peer that is known to run in memory has no disk. */
-  hasDisk(peer: PeerId): boolean {
-    return this.cardOf(peer)?.storage !== 'memory'
   }
 
   isLowOnDisk(peer: PeerId): boolean {
@@ -163,7 +184,7 @@ export class Members {
   }
 
   departureOf(peer: PeerId): Departure | undefined {
-    if (this.entries.removalOf(peer) !== undefined) return 'removed'
+    if (this.entries.removalOf(peer) ?? this.entries.recordOf(peer)?.resignation) return 'removed'
     const card = this.cardOf(peer)
     if (card !== undefined) return card.isLeaving ? 'stopped' : undefined
     if (this.entries.recordOf(peer)?.isStopped) return 'stopped'
@@ -250,17 +271,23 @@ export class Members {
     while (!this.#isClosed && !signal?.aborted && this.untried().length > 0) await sleep(clock, lookMs)
   }
 
-  async #describe(isStopped: boolean): Promise<void> {
-    const { peer, name, zone, role, storage } = this.#options.presence.self()
-    const known = this.entries.recordOf(peer)
-    const isKnown = known?.isStopped === isStopped && known.name === name && known.zone === zone
-    if (role !== 'peer' || storage !== 'disk' || (isKnown && known.features?.join() === features.join())) return
+  async #describe(isStopped: boolean, resignation: MemberRecord['resignation'] = 'begun'): Promise<void> {
+    const { presence, role, expectPeers } = this.#options
+    const { peer, name, zone, storage } = presence.self()
+    if (role === 'temporary' || storage !== 'disk' || this.entries.removalOf(peer) !== undefined) return
     // Ignore a failed write, because a peer must be able to start and stop on a full disk. The registry keeps the entry
     // in memory and saves it later.
-    await this.entries.describe(peer, { name, zone, isStopped, features }).catch(expecting(...operatingErrors))
+    const write = (record: MemberRecord, as?: 'guest') =>
+      this.entries.describe(peer, record, as).catch(expecting(...operatingErrors))
+    const record = { name, zone, isStopped, features }
+    if (role === 'peer') return write({ ...record, ...(expectPeers > 1 && { expects: expectPeers }) })
+    await write(record, 'guest')
+    // Earlier releases know no resignation, and take this peer for a member that has stopped.
+    if (this.isResigning) await write({ ...record, isStopped: true, resignation })
   }
 
   #onCard(peer: PeerId): void {
+    this.disks.onCard(peer)
     if (this.isLowOnDisk(peer)) this.#lowOnDisk.add(peer)
     else this.#lowOnDisk.delete(peer)
     const card = this.cardOf(peer)

@@ -1,4 +1,4 @@
-/** The cluster's setting `neverAlone`, which makes every confirmation wait for a copy on another peer's disk. */
+/** The cluster's setting `neverAlone`, which makes every confirmation wait for two disks. */
 
 import type { Entry } from '../registry/entry.ts'
 import { type EntryKind, invalidValue } from '../registry/kind.ts'
@@ -13,7 +13,7 @@ export const clusterSettingKind: EntryKind = {
 }
 
 export class SecondDisk {
-  /** How many records this peer has confirmed alone since its start, although the cluster has other members. */
+  /** How many records this peer has confirmed on fewer than two disks, although the cluster has more disks. */
   loneRecords = 0
   readonly #registry: Registry
   readonly #members: Members
@@ -34,13 +34,16 @@ export class SecondDisk {
     return this.#members.expectedDisks > 1 && this.isOn
   }
 
-  /** Whether confirmations have to wait, because no other member with a disk is running. */
+  /** The number of disks that the setting requires for a confirmation. */
+  get disksMin(): number {
+    return this.isOn ? Math.min(2, this.#members.expectedDisks) : 0
+  }
+
+  /** Whether confirmations have to wait, because too few members with a disk are running. */
   get isMissing(): boolean {
     const members = this.#members
-    if (!this.isNeeded) return false
-    return !members
-      .cards()
-      .some(({ peer }) => peer !== members.me && members.hasDisk(peer) && !members.isUnreachable(peer))
+    const needed = this.disksMin - Number(members.cardOf(members.me)?.storage === 'disk')
+    return needed > 0 && members.disks.reachable().take(needed).toArray().length < needed
   }
 
   async set(isOn: boolean): Promise<void> {
@@ -49,7 +52,8 @@ export class SecondDisk {
     this.#registry.tasks.run('send a registry entry', this.#tell(entry))
   }
 
-  onConfirmedAlone(records: number): void {
-    if (this.#members.expectedDisks > 1) this.loneRecords += records
+  /** Counts the records if they are on fewer disks than the setting would require. */
+  onConfirmed(records: number, disks: number): void {
+    if (disks < 2 && disks < this.#members.expectedDisks) this.loneRecords += records
   }
 }

@@ -36,6 +36,8 @@ export interface ExchangeOptions {
   isLarge?(): boolean
   /** Whether the friend is known to run an earlier release, which may have no registry. */
   isOutdated?(peer: PeerId): boolean
+  /** Called when this peer has the entries of a friend for the first time since its start. */
+  onFirstLevel?(): void
   onMisbehaved(peer: PeerId, reason: string): void
 }
 
@@ -125,6 +127,16 @@ export class RegistryExchange {
     return !this.firstSync.hasEnded && this.#options.registry.contact.time === 0
   }
 
+  /** Whether this peer is new, and has a friend from which it can fetch the registry. */
+  get isFetching(): boolean {
+    const { links, isOutdated } = this.#options
+    return this.isNew && links().some((link) => !isOutdated?.(link.peer))
+  }
+
+  get wasEverLevel(): boolean {
+    return this.#wasEverLevel
+  }
+
   /**
    * Waits until this peer has fetched the registry, at most until `limits.registryFirstSyncMs` after its start. Without
    * the bindings, an exchange would silently discard messages.
@@ -203,8 +215,10 @@ export class RegistryExchange {
   }
 
   #onLevel(friend: Friend): void {
+    const isFirst = !this.#wasEverLevel
     this.#wasEverLevel = true
     this.firstSync.end()
+    if (isFirst) this.#options.onFirstLevel?.()
     const { registry, links } = this.#options
     const isCurrent = ({ contactTime = 0 }: Friend) => registry.contact.isCurrent(contactTime)
     if (isCurrent(friend)) registry.contact.onLevel('current')

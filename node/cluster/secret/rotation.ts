@@ -50,7 +50,10 @@ export class Rotator {
     const { me, members, clock, caughtUp, find } = this.#options
     await members.met()
     await caughtUp()
-    const known = this.#known().map((id) => ({ ...this.#named(id), state: members.cardOf(id) ? 'running' : 'absent' }))
+    const known = [...new Set([...this.#known(), ...members.entries.guests()])].map((id) => ({
+      ...this.#named(id),
+      state: members.cardOf(id) ? 'running' : 'absent',
+    }))
     const named = without.map((name) => find(name, known).id)
     if (named.includes(me)) throw invalidOption('without', 'names this peer: rotate the secret on another peer')
     const endsAt = clock.now() + limits.rotationMs
@@ -58,12 +61,14 @@ export class Rotator {
     const { generation } = currentOf(keyring)
     const kept = Object.keys(keyring.kept) as PeerId[]
     const confirmed = await this.#confirmed(kept, generation)
+    const lockedOut = members.entries.guests().filter((id) => !kept.includes(id) && !keyring.excluded.includes(id))
     const peers: Rotation['peers'] = [
       ...kept.map((id) => ({
         ...this.#named(id),
         state: confirmed.has(id) ? ('rotated' as const) : ('pending' as const),
       })),
       ...keyring.excluded.map((id) => ({ ...this.#named(id as PeerId), state: 'excluded' as const })),
+      ...lockedOut.map((id) => ({ ...this.#named(id), state: 'excluded' as const, isAbsentGuest: true as const })),
     ]
     return { generation, secret: encodeSecret(keyring), peers }
   }
@@ -129,7 +134,7 @@ export class Rotator {
 
   #named(id: PeerId): { id: PeerId; name: string | undefined } {
     const { members } = this.#options
-    return { id, name: (members.cardOf(id) ?? members.entries.recordOf(id))?.name }
+    return { id, name: (members.cardOf(id) ?? members.entries.recordOf(id) ?? members.entries.guestRecordOf(id))?.name }
   }
 
   /** Returns the peers that report the new generation in time. */

@@ -96,6 +96,9 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
       return `The ${event.protocol.toUpperCase()} login of ${event.user} from ${event.address} was refused: ${event.reason}.`
     case 'changed':
       return `${event.user} at ${event.address} made a change: ${event.action}`
+    case 'not-joined':
+    case 'not-handed-over':
+    case 'unsent-removed':
     case 'limit-reached':
       return event.reason
     default:

@@ -43,7 +43,8 @@ export interface CommitAck {
 
 export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'effects' | 'isApplying' | 'onFinished'> {
   random: Random
-  /** Whether a message for this queue counts as confirmed only when another peer has it. */
+  isMemory: boolean
+  /** Whether a message for this queue counts as confirmed only on two disks. */
   needsCopy(queue: TopicName): boolean
 }
 
@@ -149,7 +150,9 @@ export class Commits {
       try {
         const queues = [...writes.map(({ topic }) => topic), ...receipts.map(({ queue }) => queue)]
         // Until the commit is applied, only the journal has its messages.
-        const wait = queues.some((queue) => this.#options.needsCopy(queue)) ? { confirm: 1 } : {}
+        const wait = queues.some((queue) => this.#options.needsCopy(queue))
+          ? { confirm: this.#options.isMemory ? 2 : 1 }
+          : {}
         await this.#effects.topic(commitsTopic).publishMany(partsOf(id, { writes, acks: receipts }), wait)
       } catch (error) {
         // A commit that reached our own disk will be finished, so its messages must not be redelivered.

@@ -72,9 +72,10 @@ export class MessageCleanup {
       const needed = await this.#neededIn(log, segment, needs)
       wasFreed = needed?.size === 0
       if (wasFreed && segment.offset === log.startOffset)
-        await log.retain({ beforeOffset: segment.nextOffset }, clock.now())
+        await log.retain(placement.unsent.guard(log, { beforeOffset: segment.nextOffset }), clock.now())
       else {
-        if (needed !== undefined) await log.thin(segment.offset, (offset) => !needed.has(offset))
+        const isSent = segment.nextOffset <= placement.unsent.firstOffset(log)
+        if (needed !== undefined && isSent) await log.thin(segment.offset, (offset) => !needed.has(offset))
         wasFreed = false
         this.#resting.set(segment.offset, { sweeps: Math.min(2 * (rest?.sweeps ?? 1), restSweepsMax), skipped: 0 })
       }
@@ -88,6 +89,8 @@ export class MessageCleanup {
     const settled = this.#ends.length > graceSweeps ? (this.#ends[0] as number) : 0
     const unread = this.#space.oldestOffset
     const isAnyAbsent = members.known().some(({ isPresent }) => !isPresent)
+    // A session that this peer has not heard of may need the messages that no other replica has.
+    const unsent = placement.unsent.firstOffset(log)
     let newerBytes = log.bytes
     let isLagging = false
     const segments = log
@@ -97,7 +100,7 @@ export class MessageCleanup {
         newerBytes -= bytes
         if (nextOffset > settled) return false
         if (newerBytes <= limits.subjectLagBytesMax && nextOffset > sparedEnd)
-          return nextOffset <= unread && !isAnyAbsent
+          return nextOffset <= Math.min(unread, unsent) && !isAnyAbsent
         isLagging ||= nextOffset > unread
         return true
       })
@@ -107,11 +110,12 @@ export class MessageCleanup {
   }
 
   async #limitMemory(log: TopicLog): Promise<void> {
-    const { bytesMax, clock, onLimit } = this.#space.parts
+    const { bytesMax, clock, onLimit, placement } = this.#space.parts
     if (bytesMax === undefined || log.bytes <= bytesMax / 2) return
     const reason =
       'This in-memory peer is removing the oldest messages of subjects, even if they are unread. Start it with a data directory.'
-    if ((await log.retain({ maxBytes: bytesMax / 2 }, clock.now())) > 0) onLimit('memoryShareMax', reason)()
+    const rule = placement.unsent.guard(log, { maxBytes: bytesMax / 2 })
+    if ((await log.retain(rule, clock.now())) > 0) onLimit('memoryShareMax', reason)()
   }
 
   /** Returns the offsets of the needed batches, or undefined if too much is needed for a rewrite to be worthwhile. */

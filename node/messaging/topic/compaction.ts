@@ -22,7 +22,7 @@ import type { TopicsOptions } from './topics.ts'
 
 export interface CompactionOptions
   extends Pick<TopicsOptions, 'me' | 'members' | 'clock' | 'state' | 'onLimit' | 'syncEveryMs'> {
-  placement: Pick<ReplicaPlacement, 'held' | 'carriers' | 'keepersOf'>
+  placement: Pick<ReplicaPlacement, 'held' | 'keepersOf' | 'unsent'>
   presence: Pick<Presence, 'self' | 'keepersOf'>
   registry: Pick<TopicRegistry, 'settings' | 'deletedAt' | 'isDeleted' | 'safeCopies' | 'addSafeCopies'>
   /** Publishes a record, and resolves when `confirm` other peers have it on disk. */
@@ -112,6 +112,7 @@ export class Compaction {
     if (scan.free > log.startOffset) {
       const rule = { beforeOffset: scan.free, segmentBytesMax: compactSegmentBytes(log) }
       await log.retain(rule, this.#options.clock.now())
+      this.#options.placement.unsent.count(log.topic, scan.unsent.filter((offset) => offset < log.startOffset).length)
       watched.bytes = log.bytes
     }
     const needsCopies = scan.copyUpTo > scan.free && !this.#isSmall(log, watched)
@@ -158,7 +159,7 @@ export class Compaction {
   }
 
   async #scan(log: TopicLog, watched: Watched, codec: CodecName): Promise<Scan | undefined> {
-    const { clock, registry, presence, onLimit } = this.#options
+    const { me, clock, registry, presence, placement, onLimit } = this.#options
     const { topic } = log
     const { maxAgeMs, maxBytes } = presence.self()
     const scan = await scanLog(log, {
@@ -168,6 +169,7 @@ export class Compaction {
       codec,
       removalsUntil: this.#removalsUntil,
       rule: stricter({ ...(maxAgeMs && { maxAgeMs }), ...(maxBytes && { maxBytes }) }, registry.settings(topic)),
+      unsent: { author: me, from: placement.unsent.firstOffset(log), areKept: placement.unsent.areKept },
       deletedAt: registry.deletedAt(topic),
       safeCopies: registry.safeCopies(topic),
     })
@@ -224,6 +226,6 @@ export class Compaction {
   #othersToHave(topic: TopicName): number {
     const { placement, me } = this.#options
     const keepers = placement.keepersOf(topic).filter((peer) => peer !== me)
-    return Math.max(keepers.length, Math.min(1, placement.carriers(topic).length))
+    return Math.max(keepers.length, Number(placement.unsent.hasReplica(topic)))
   }
 }

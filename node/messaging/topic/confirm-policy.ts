@@ -7,17 +7,35 @@ export interface Surroundings {
   hasCarrier(): boolean
   /** Whether this peer has just started, and is still looking for other peers. */
   mayFindPeer(): boolean
-  /** The roles of the other peers. The role of a new friend is undefined until its presence card arrives. */
-  roles(): Iterable<string | undefined>
+  /** Whether another peer could become a replica. A new friend could, until its presence card arrives. */
+  hasCandidate(): boolean
   otherZones(): ZoneCopy['others']
   hasCarrierElsewhere(): boolean
+  readonly hasOwnDisk: boolean
+  /** The number of other members with a disk, running or not. */
+  otherDisks(): number
+  /** How many of those members can be reached, counted up to two. */
+  reachableDisks(): number
+  /** The number of disks, including this peer's, without which the record is never confirmed. */
+  disksMin(wait: ConfirmOptions): number
 }
 
 /** `auto` needs one confirmation if another peer carries the topic, could carry it, or may still be discovered. */
 export function autoNeed(around: Surroundings): 0 | 1 {
-  if (around.hasCarrier() || around.mayFindPeer()) return 1
-  for (const role of around.roles()) if (role !== 'guest') return 1
-  return 0
+  return around.hasCarrier() || around.mayFindPeer() || around.hasCandidate() ? 1 : 0
+}
+
+/**
+ * Returns how many other members must have the record on disk. `auto` and the control messages of groups want two
+ * disks, and do with fewer if no more can be reached. A number keeps waiting for members that are away.
+ */
+export function disksNeeded(around: Surroundings, wait: ConfirmOptions): number {
+  const own = Number(around.hasOwnDisk)
+  const least = around.disksMin(wait) - own
+  const { confirm, mayStayInZone } = wait
+  if (confirm !== 'auto' && !mayStayInZone) return Math.max(least, Math.min(confirm, around.otherDisks()))
+  const available = !mayStayInZone && around.mayFindPeer() ? around.otherDisks() : around.reachableDisks()
+  return Math.max(least, Math.min(2 - own, available))
 }
 
 /** `auto` stops waiting if the only other zone is absent. A number keeps waiting. */

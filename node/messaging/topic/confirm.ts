@@ -6,7 +6,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { FeedId, PeerId } from '../../base/types.ts'
 
-/** How many other peers must store the record. `auto` means one, or none if this peer is alone. */
+/** How many other peers must store the record. `auto` means two disks, or as many as can be reached. */
 export type Confirm = number | 'auto'
 
 export interface ConfirmOptions {
@@ -28,18 +28,18 @@ export interface ConfirmOptions {
   readonly onWritten?: () => void
 }
 
-/** Requires a copy on a certain kind of peer, such as a peer in another zone. */
-export interface CopyRule {
-  /** The start of the sentence that explains a timeout. */
-  readonly lack: string
-  isNeeded(options: ConfirmOptions): boolean
-  isMetBy(peer: PeerId): boolean
+/** Requires copies on certain kinds of peers, such as peers with a disk or in another zone. */
+export interface CopyRules {
+  /** Returns the start of the sentence that explains a timeout, or undefined if the holders' copies suffice. */
+  lackOf(holders: readonly PeerId[], options: ConfirmOptions): string | undefined
+  /** Whether a receipt counts the peer's copy. */
+  counts(peer: PeerId): boolean
 }
 
 export interface ConfirmationsOptions {
   /** True if this peer loses its records when it stops. */
   readonly isMemory?: boolean
-  readonly copyRules?: readonly CopyRule[]
+  readonly copyRules?: CopyRules
   /** Called when the first wait begins and when the last wait ends. */
   readonly onWaits?: (isWaiting: boolean) => void
 }
@@ -75,21 +75,12 @@ export class Confirmations {
     return this.#waiting.size
   }
 
-  get isReplicated(): boolean {
-    return this.#waiting.values().some(({ isReplicated }) => isReplicated)
-  }
-
-  get wanted(): number {
-    let wanted = 0
-    for (const { confirm } of this.#waiting) wanted = Math.max(wanted, this.#need(confirm))
-    return wanted
+  waits(): Iterable<ConfirmOptions> {
+    return this.#waiting
   }
 
   copies(feed: FeedId, seq: number, among?: readonly PeerId[]): number {
-    let copies = 0
-    for (const [peer, have] of this.#have.get(feed) ?? [])
-      if (have >= seq && (among === undefined || among.includes(peer))) copies++
-    return copies
+    return this.#holders(feed, seq, among).length
   }
 
   /**
@@ -100,9 +91,8 @@ export class Confirmations {
     this.#forgetBehind(feed, seq)
     // The topic was deleted while the batch was being written.
     if (this.#deleted !== undefined && time <= this.#deleted.time) return Promise.reject(this.#deleted.error)
-    const copies = this.copies(feed, seq, confirmOptions.among)
-    if (copies >= this.#need(confirmOptions.confirm) && !this.#unmetRule(feed, seq, confirmOptions))
-      return Promise.resolve(copies)
+    const copies = this.#sufficient(feed, seq, confirmOptions)
+    if (copies !== undefined) return Promise.resolve(copies)
     if (this.#closed) return Promise.reject(this.#closedError())
     return new Promise((resolve, reject) => {
       const { confirm, timeoutMs, among, mayStayInZone, isReplicated } = confirmOptions
@@ -135,8 +125,8 @@ export class Confirmations {
 
   recheck(): void {
     for (const waiting of this.#waiting) {
-      const copies = this.copies(waiting.feed, waiting.seq, waiting.among)
-      if (copies < this.#need(waiting.confirm) || this.#unmetRule(waiting.feed, waiting.seq, waiting)) continue
+      const copies = this.#sufficient(waiting.feed, waiting.seq, waiting)
+      if (copies === undefined) continue
       this.#end(waiting)
       waiting.resolve(copies)
     }
@@ -145,6 +135,11 @@ export class Confirmations {
   /** Rejects the waits for batches with a timestamp up to `time` (ms), because those batches were deleted. */
   onDeleted(time: number, error: GrapevineError): void {
     this.#deleted = { time, error }
+    this.fail(error, time)
+  }
+
+  /** Rejects the waits for batches with a timestamp up to `time` (ms). */
+  fail(error: GrapevineError, time = Number.POSITIVE_INFINITY): void {
     for (const waiting of this.#waiting) {
       if (waiting.time > time) continue
       this.#end(waiting)
@@ -155,10 +150,7 @@ export class Confirmations {
   /** Rejects all waits with `PeerClosed`, including waits that begin later because a write is still in progress. */
   close(): void {
     this.#closed = true
-    for (const waiting of this.#waiting) {
-      this.#end(waiting)
-      waiting.reject(this.#closedError())
-    }
+    if (this.#waiting.size > 0) this.fail(this.#closedError())
   }
 
   /** Discards confirmations that no wait needs: for other feeds, or for batches before the oldest awaited batch. */
@@ -174,23 +166,40 @@ export class Confirmations {
     return confirm === 'auto' ? this.#autoNeed() : confirm
   }
 
+  #holders(feed: FeedId, seq: number, among?: readonly PeerId[]): PeerId[] {
+    const holders: PeerId[] = []
+    for (const [peer, have] of this.#have.get(feed) ?? [])
+      if (have >= seq && (among === undefined || among.includes(peer))) holders.push(peer)
+    return holders
+  }
+
+  /** Returns the number of copies for the receipt, or undefined if the wait must go on. */
+  #sufficient(feed: FeedId, seq: number, wait: ConfirmOptions): number | undefined {
+    const holders = this.#holders(feed, seq, wait.among)
+    if (holders.length < this.#need(wait.confirm) || this.#lackOf(holders, wait) !== undefined) return undefined
+    // If a publisher asks for more copies than the cluster has disks, other peers make up the number.
+    return Math.max(this.#counted(holders), wait.confirm === 'auto' ? 0 : wait.confirm)
+  }
+
+  #counted(holders: readonly PeerId[]): number {
+    return holders.filter((peer) => this.#options.copyRules?.counts(peer) ?? true).length
+  }
+
   /** A wait for certain peers (`among`) is a vote, to which no rule applies. */
-  #unmetRule(feed: FeedId, seq: number, wait: ConfirmOptions): CopyRule | undefined {
+  #lackOf(holders: readonly PeerId[], wait: ConfirmOptions): string | undefined {
     if (wait.confirm === 0 || wait.among !== undefined) return undefined
-    return this.#options.copyRules?.find((rule) => {
-      for (const [peer, have] of this.#have.get(feed) ?? []) if (have >= seq && rule.isMetBy(peer)) return false
-      return rule.isNeeded(wait)
-    })
+    return this.#options.copyRules?.lackOf(holders, wait)
   }
 
   #onTimeout(waiting: Waiting): void {
     const { feed, seq, timeoutMs, among } = waiting
     const wanted = this.#need(waiting.confirm)
-    const copies = this.copies(feed, seq, among)
+    const holders = this.#holders(feed, seq, among)
+    const copies = this.#counted(holders)
     this.#end(waiting)
-    const lack = copies < wanted ? undefined : this.#unmetRule(feed, seq, waiting)?.lack
+    const lack = holders.length < wanted ? undefined : this.#lackOf(holders, waiting)
     const found = lack ?? `${copies} of ${wanted} other peers have`
-    const message = `${found} the record on disk after ${timeoutMs} ms. It is stored here and stays on its way to other peers. Run \`grapevine status\` and \`grapevine topic list\` to see which peers store the topic`
+    const message = `${found} the record on disk after ${timeoutMs} ms. It is ${this.#options.isMemory ? 'in memory' : 'stored'} here and stays on its way to other peers. Run \`grapevine status\` and \`grapevine topic list\` to see which peers store the topic`
     waiting.reject(new GrapevineError('ConfirmTimeout', message, { wanted, copies, timeoutMs, feed, seq }))
   }
 

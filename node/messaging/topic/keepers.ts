@@ -1,6 +1,6 @@
 /**
- * Decides whether this peer is a keeper of a topic (one of its assigned replicas), and whether the keepers hold enough
- * for this peer to delete its own copy. See docs/internals/topics.md, "Placement".
+ * Decides which peers are the keepers of a topic (its assigned replicas), asks them to carry it, and decides whether
+ * they hold enough for this peer to delete its own copy. See docs/internals/topics.md, "Placement".
  */
 import { limits } from '../../base/limits.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
@@ -10,12 +10,24 @@ import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { ReplicaPlacementOptions } from './placement.ts'
 
 export interface KeepersOptions
-  extends Pick<ReplicaPlacementOptions, 'me' | 'keep' | 'presence' | 'sync' | 'placedOf'> {
+  extends Pick<
+    ReplicaPlacementOptions,
+    'me' | 'keep' | 'presence' | 'sync' | 'placedOf' | 'members' | 'friends' | 'zoneCopy'
+  > {
   settings(topic: TopicName): StoredSettings
   isCarried(topic: TopicName): boolean
   /** The time in ms since which this peer's retention has been no stricter than its presence card states. */
   retainsSince: number
 }
+
+/**
+ * A peer accepts a request to carry a topic only up to this rank. Peers ranked below the keepers are asked when a
+ * publisher wants more replicas than there are keepers.
+ */
+export const requestRankMax = 17
+
+/** With `any`, members in memory are asked too, although the cluster has members with disks. */
+export type Candidates = 'replicas' | 'any'
 
 export class Keepers {
   readonly #options: KeepersOptions
@@ -40,13 +52,78 @@ export class Keepers {
    */
   top(topic: TopicName, count = this.countOf(topic)): PeerId[] {
     const { presence, placedOf, isCarried, me } = this.#options
-    const ranked = presence.keepersOf(topic, count)
+    const ranked = this.#preferDisks(presence.keepersOf(topic, count))
     if (!isLogTopic(topic)) return ranked
     const carriers = presence.carriersOf(topic).concat(isCarried(topic) ? me : [])
     const order = carriers.length > count ? presence.keepersOf(topic, Number.POSITIVE_INFINITY) : carriers
     const first = [...(placedOf(topic) ?? []), ...order.filter((peer) => carriers.includes(peer))]
     const live = first.filter((peer) => (peer === me ? presence.self() : presence.card(peer))?.role === 'peer')
-    return [...new Set([...live, ...ranked])].slice(0, count)
+    return this.#preferDisks([...new Set([...live, ...ranked])]).slice(0, count)
+  }
+
+  /** Members in memory stand in only while no member with a disk runs. */
+  #preferDisks(peers: PeerId[]): PeerId[] {
+    const { members } = this.#options
+    const withDisk = members.isMixed ? peers.filter((peer) => members.disks.has(peer)) : peers
+    return withDisk.length > 0 ? withDisk : peers
+  }
+
+  /** Asks more peers to carry the topic if fewer than `count` friends do. Returns true if this peer is to carry it. */
+  seek(topic: TopicName, count: number, among: Candidates): boolean {
+    const { me, members, presence, friends } = this.#options
+    const carriers = this.carriers(topic)
+    const counted = carriers.filter((peer) => members.disks.counts(peer))
+    // Among many peers in memory, the few connections to disks would be dropped as surplus.
+    if (members.isMixed) for (const peer of counted.slice(0, count + 1)) friends.keep(peer)
+    this.#seekOtherZone(topic, counted)
+    const disks = Math.min(count, members.disks.others)
+    if (counted.length >= count || (among === 'any' && carriers.length >= count && counted.length >= disks))
+      return false
+    const keep = this.countOf(topic)
+    // This peer may be among the best peers, unless only other peers have disks.
+    const wanted = among === 'any' || members.disks.counts(me) ? count + 1 : count
+    const ranked = presence.keepersOf(topic, Math.max(keep, wanted))
+    const replicas = this.#preferDisks(ranked)
+    const asked = among === 'any' ? ranked.slice(0, Math.max(wanted, replicas.length)) : replicas
+    const isNew = (peer: PeerId) => peer !== me && !carriers.includes(peer)
+    for (const peer of asked.filter(isNew)) this.request(peer, topic, wanted > keep || !replicas.includes(peer))
+    for (const peer of this.#substitutes(topic, asked, count).filter(isNew)) this.request(peer, topic, false)
+    return replicas.includes(me)
+  }
+
+  /** Returns further members with a disk, if this peer can reach fewer than `count` of the asked peers. */
+  #substitutes(topic: TopicName, asked: readonly PeerId[], count: number): PeerId[] {
+    const { me, members, presence } = this.#options
+    if (members.disks.others < asked.length) return []
+    const isUsable = (peer: PeerId) => peer !== me && members.disks.has(peer) && !members.isUnreachable(peer)
+    if (asked.filter(isUsable).length >= count) return []
+    const usable = presence.keepersOf(topic, requestRankMax).filter(isUsable)
+    return usable.slice(0, count).filter((peer) => !asked.includes(peer))
+  }
+
+  /** Asks the best reachable peer of another zone to carry the topic, unless a friend in another zone carries it. */
+  #seekOtherZone(topic: TopicName, carriers: readonly PeerId[]): void {
+    const { presence, friends, zoneCopy } = this.#options
+    const lacksOther = zoneCopy.others === 'running' && !carriers.some((peer) => zoneCopy.isElsewhere(peer))
+    // A publisher in memory has no copy in its own zone, so its carriers must be in two zones.
+    const lacksSecond = presence.self().storage === 'memory' && zoneCopy.couldSpread(carriers)
+    if (!lacksOther && !lacksSecond) return
+    const helps = (peer: PeerId) =>
+      lacksOther ? zoneCopy.isElsewhere(peer) : !zoneCopy.couldSpread([...carriers, peer])
+    const elsewhere = this.#preferDisks(presence.keepersOf(topic, requestRankMax)).filter(helps)
+    const best = elsewhere.find((peer) => !friends.isUnreachable(peer)) ?? elsewhere[0]
+    // With fewer than two keepers, all keepers can be in our zone, so the other zone needs a permanent extra replica.
+    if (best !== undefined) this.request(best, topic, this.countOf(topic) < 2)
+  }
+
+  request(peer: PeerId, topic: TopicName, isExtra: boolean): void {
+    this.#options.friends.requestCarry(peer, topic, isExtra || this.ranksOtherwise(peer))
+  }
+
+  /** Releases before 0.4.0 rank members in memory like all others, so they may not know that they are keepers. */
+  ranksOtherwise(peer: PeerId): boolean {
+    const { members, presence } = this.#options
+    return members.isMixed && members.disks.has(peer) && /^0\.[1-3]\./.test(presence.card(peer)?.version ?? '')
   }
 
   /** Returns the friends that replicate the topic. Excludes a publisher that holds only its own records. */
@@ -59,9 +136,12 @@ export class Keepers {
 
   canReplaceUs(topic: TopicName): boolean {
     if (this.includesUs(topic)) return false
-    const keep = Math.max(1, this.countOf(topic))
+    const { me, members, sync } = this.#options
+    const { disks } = members
+    const possible = disks.counts(me) ? Number.POSITIVE_INFINITY : disks.others
+    const keep = Math.max(1, Math.min(this.countOf(topic), possible))
     const keepers = new Set(this.#of(topic))
-    const level = this.#options.sync.level(topic).filter((peer) => keepers.has(peer))
+    const level = sync.level(topic).filter((peer) => keepers.has(peer) && disks.counts(peer))
     return level.length >= keep
   }
 

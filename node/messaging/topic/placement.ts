@@ -9,6 +9,7 @@ import type { Clock, StateDb, Timer } from '../../base/ports.ts'
 import { diskErrors, expecting, operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { PeerId, TopicName, TopicStatus } from '../../base/types.ts'
 import { passingKindOf } from '../../base/wire/topic.ts'
+import type { Members } from '../../cluster/members/members.ts'
 import { parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Presence } from '../../network/presence/presence.ts'
@@ -16,19 +17,23 @@ import type { Sync } from '../../network/sync/sync.ts'
 import { everyPaced } from '../../storage/feed/paced.ts'
 import type { Store } from '../../storage/store/store.ts'
 import type { RetentionRule, TopicLog } from '../../storage/store/topic-log.ts'
-import { Keepers } from './keepers.ts'
+import { type Candidates, Keepers, requestRankMax } from './keepers.ts'
 import { forgetOpened } from './message.ts'
 import { Retention, type RetentionOptions } from './retention.ts'
 import type { OnLimit } from './stall-alerts.ts'
+import { Unsent, type UnsentOptions } from './unsent.ts'
 import type { ZoneCopy } from './zone-copy.ts'
 
 export type CarryReason = TopicStatus['because'][number]
 
-export interface ReplicaPlacementOptions extends Pick<RetentionOptions, 'isRefusing' | 'onFull'> {
+export interface ReplicaPlacementOptions
+  extends Pick<RetentionOptions, 'isRefusing' | 'onFull'>,
+    Pick<UnsentOptions, 'neverDrop' | 'joining' | 'onUnsentRemoved'> {
   me: PeerId
   store: Store
   sync: Sync
   presence: Presence
+  members: Members
   friends: Friends
   zoneCopy: ZoneCopy
   registry: Pick<TopicRegistry, 'deletedAt' | 'isDeleted' | 'settings' | 'use'>
@@ -64,13 +69,8 @@ const leftOverMs = 10_000
  * its presence card is delayed for longer than this anyway.
  */
 const announceMs = 20
-/** How often we ask keepers to carry the topics that do not fit on our presence card. */
+/** How often we ask keepers to carry the topics that they would not find by themselves. */
 const unlistedCheckMs = 30_000
-/**
- * A peer accepts a request to carry a topic only up to this rank. Peers ranked below the keepers are asked when a
- * publisher wants more replicas than there are keepers.
- */
-const requestRankMax = 17
 /** The key prefix of carried topics in the state database. The value says whether this is a requested extra replica. */
 const carryPrefix = 'carry/'
 const [plainMark, requestedMark] = [new Uint8Array(0), new Uint8Array([1])]
@@ -79,6 +79,7 @@ const offsetsPrefix = 'offsets/'
 
 export class ReplicaPlacement {
   readonly zoneCopy: ZoneCopy
+  readonly unsent: Unsent
   readonly #tasks: Tasks
   readonly #options: ReplicaPlacementOptions
   readonly #keepers: Keepers
@@ -107,7 +108,14 @@ export class ReplicaPlacement {
       settings: (topic) => registry.settings(topic),
       isCarried: (topic) => this.isCarried(topic),
     })
+    this.unsent = new Unsent({
+      ...options,
+      state: store.state,
+      keepers: this.#keepers,
+      logOf: (topic) => this.openedLog(topic),
+    })
     this.#retention = new Retention({
+      unsent: this.unsent,
       rule: options.retention,
       settings: (topic) => registry.settings(topic),
       isRefusing: options.isRefusing,
@@ -120,7 +128,7 @@ export class ReplicaPlacement {
     })
     this.#timers = [
       everyPaced(clock, checkMs, () => this.#check()),
-      clock.every(unlistedCheckMs, () => this.#requestKeepersOfUnlisted()),
+      clock.every(unlistedCheckMs, () => this.#remindKeepers()),
     ]
     this.#offPresence = presence.onChange(() => this.#checkSoon())
   }
@@ -128,6 +136,7 @@ export class ReplicaPlacement {
   /** Opens all topics on disk. Carried topics are carried again, and the rest are only offered to friends. */
   async resume(db: StateDb): Promise<void> {
     await this.#retention.resume()
+    await this.unsent.resume()
     const marks = new Map<string, Uint8Array>()
     for await (const [key, mark] of db.iterator({ gte: carryPrefix, lt: `${carryPrefix}\uffff` }))
       marks.set(key.slice(carryPrefix.length), mark)
@@ -202,28 +211,11 @@ export class ReplicaPlacement {
   }
 
   /** Asks more peers to carry the topic if fewer than `count` other peers carry it. `count` is at least 1. */
-  seekCarriers(topic: TopicName, count: number): void {
+  seekCarriers(topic: TopicName, count: number, among: Candidates = 'replicas'): void {
     if (!this.#held.has(topic)) return
     this.#wantCopies(topic, count)
-    const carriers = this.carriers(topic)
-    this.#seekOtherZone(topic, carriers)
-    if (carriers.length >= count) return
-    const keep = this.#keepers.countOf(topic)
-    // Consider `count + 1` peers, because this peer may be one of them.
-    for (const peer of this.#options.presence.keepersOf(topic, Math.max(keep, count + 1))) {
-      if (peer === this.#options.me) this.#tasks.run('keep a topic', this.carryAsKeeper(topic))
-      else if (!carriers.includes(peer)) this.#options.friends.requestCarry(peer, topic, count + 1 > keep)
-    }
-  }
-
-  /** Asks the best reachable peer of another zone to carry the topic, unless a friend in another zone carries it. */
-  #seekOtherZone(topic: TopicName, carriers: readonly PeerId[]): void {
-    const { presence, friends, zoneCopy } = this.#options
-    if (zoneCopy.others !== 'running' || carriers.some((peer) => zoneCopy.isElsewhere(peer))) return
-    const elsewhere = presence.keepersOf(topic, requestRankMax).filter((peer) => zoneCopy.isElsewhere(peer))
-    const best = elsewhere.find((peer) => !friends.isUnreachable(peer)) ?? elsewhere[0]
-    // With fewer than two keepers, all keepers can be in our zone, so the other zone needs a permanent extra replica.
-    if (best !== undefined) friends.requestCarry(best, topic, this.#keepers.countOf(topic) < 2)
+    if (this.#keepers.seek(topic, count, among) && !this.#held.get(topic)?.because.includes('keeper'))
+      this.#tasks.run('keep a topic', this.carryAsKeeper(topic))
   }
 
   carriers(topic: TopicName): PeerId[] {
@@ -287,6 +279,11 @@ export class ReplicaPlacement {
     return log !== undefined && this.#retention.isFull(log)
   }
 
+  isFullOfUnsent(topic: TopicName): boolean {
+    const log = this.#held.get(topic)?.log
+    return log !== undefined && this.#retention.isFullOfUnsent(log)
+  }
+
   sparedEnd(log: TopicLog): number {
     return this.#retention.sparedEnd(log)
   }
@@ -320,6 +317,7 @@ export class ReplicaPlacement {
     this.#announceTimer?.cancel()
     this.#offPresence()
     await Promise.allSettled([...this.#opening.values(), ...this.#removing.values()])
+    await this.unsent.save()
   }
 
   async #open(topic: TopicName): Promise<HeldTopic> {
@@ -358,7 +356,10 @@ export class ReplicaPlacement {
 
   /** Handles another peer's request to carry a topic. `extra` asks for a replica in addition to the keepers. */
   onCarryRequest(topic: TopicName, extra: boolean): void {
-    if (this.#closed || this.#held.size >= limits.topicsMax || !this.#keepers.includesUs(topic, requestRankMax)) return
+    if (this.#closed || this.#held.size >= limits.topicsMax) return
+    const { me, presence } = this.#options
+    if (!this.#keepers.includesUs(topic, requestRankMax) && !presence.keepersOf(topic, requestRankMax).includes(me))
+      return
     // A peer that has just started knows few peers and may ask the wrong peers. So an ordinary request makes us a
     // temporary keeper, and we drop the topic once the real keepers have it. A late request for a deleted topic is also
     // temporary.
@@ -407,7 +408,7 @@ export class ReplicaPlacement {
         continue
       }
       // Ask again, because the presence cards of possible keepers may not have arrived when we published.
-      if (held.copies > 0 && this.carriers(topic).length === 0) this.seekCarriers(topic, held.copies)
+      if (held.copies > 0 && !this.unsent.hasReplica(topic)) this.seekCarriers(topic, held.copies)
       if (!isOnlyKept(held) || this.#isBridge(held) || !this.#keepers.canReplaceUs(topic)) continue
       if (held.copies > 0) {
         if (this.carriers(topic).length >= held.copies) this.#stopCarrying(topic, held)
@@ -415,6 +416,7 @@ export class ReplicaPlacement {
       // A batch that is still being written may be on no other peer, and would be lost with the log.
       else if (!held.log.isWriting) this.#remove(topic, held)
     }
+    this.unsent.update(this.#logs())
     this.#tasks.run('apply retention', this.#retention.apply())
   }
 
@@ -454,11 +456,14 @@ export class ReplicaPlacement {
     }
   }
 
-  #requestKeepersOfUnlisted(): void {
-    const { presence, sync, friends, me } = this.#options
-    for (const topic of presence.unlisted())
-      for (const peer of this.#keepers.top(topic))
-        if (peer !== me && !sync.isHolder(peer, topic)) friends.requestCarry(peer, topic, false)
+  #remindKeepers(): void {
+    const { presence, sync, members, me } = this.#options
+    const unlisted = new Set(presence.unlisted())
+    for (const topic of members.isMixed ? [...presence.self().topics, ...unlisted] : unlisted)
+      for (const peer of this.#keepers.top(topic)) {
+        const isUnaware = unlisted.has(topic) || this.#keepers.ranksOtherwise(peer)
+        if (isUnaware && peer !== me && !sync.isHolder(peer, topic)) this.#keepers.request(peer, topic, false)
+      }
   }
 
   /** Stops fetching the topic, but keeps the stored records. */
@@ -475,6 +480,7 @@ export class ReplicaPlacement {
   #remove(topic: TopicName, held: HeldTopic): void {
     this.#held.delete(topic)
     forgetOpened(topic)
+    this.unsent.forget(topic)
     this.#options.sync.release(topic)
     this.#announceSoon()
     const { store, sync, onReleased } = this.#options

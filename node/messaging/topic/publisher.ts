@@ -63,11 +63,11 @@ export interface PublisherOptions {
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void
   confirmations: Confirmations
   meter: Meter | undefined
-  /** Called when `auto` has confirmed records that no other peer has. */
-  onAlone?: ((count: number) => void) | undefined
+  /** Called when `auto` has confirmed records with this number of copies. */
+  onCopies?: ((count: number, copies: number) => void) | undefined
   onConfirmed?(count: number): void
   onFailed(error: unknown): void
-  seekCarriers(need: number): void
+  seekCarriers(wait: ConfirmOptions): void
 }
 
 const deletedError = new Error('the topic was deleted before the record was written')
@@ -292,8 +292,7 @@ export class Publisher implements RecordWriter {
       let to = from
       for (; to < runs.length && sameConfirm((runs[to] as Run).sink, sink); to++) next += (runs[to] as Run).count
       const alike = runs.slice(from, to)
-      // Seek a carrier even for `confirm: 0`, or the record would stay on this peer alone.
-      this.#options.seekCarriers(sink.confirm === 'auto' ? 1 : Math.max(1, sink.confirm))
+      this.#options.seekCarriers(sink)
       this.#inFlight++
       const confirmed = this.#options.meter?.confirming()
       void this.#options.confirmations
@@ -308,7 +307,7 @@ export class Publisher implements RecordWriter {
               at += each.count
             }
             this.#options.onConfirmed?.(at)
-            if (copies === 0 && sink.confirm === 'auto') this.#options.onAlone?.(at)
+            if (sink.confirm === 'auto') this.#options.onCopies?.(at, copies)
           },
           (error) => {
             for (const each of alike) each.sink.onFailed(each.count, each.bytes, error, each.from)

@@ -7,14 +7,13 @@ import type { RecordInput } from '../../base/wire/body.ts'
 import { commitsTopic, isOwn, passingKindOf } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
 import { FeedWriter } from '../../storage/feed/writer.ts'
-import { Confirmations, type ConfirmOptions, type CopyRule } from './confirm.ts'
-import { autoNeed, needsOtherZone, type Surroundings } from './confirm-policy.ts'
+import { Confirmations, type ConfirmOptions } from './confirm.ts'
+import { type CopyRulesOptions, TopicCopyRules } from './copy-rules.ts'
 import { Gathering } from './gathering.ts'
 import { BatchLinger } from './linger.ts'
 import { Publisher, type RecordWriter } from './publisher.ts'
 import { publishStall, type Stall } from './stall-alerts.ts'
 import type { OwnFeeds } from './subscription-start.ts'
-import type { TopicsOptions } from './topics.ts'
 
 /**
  * How many of our own feeds a topic remembers, so that a subscription from `latest` can recognise the feeds that began
@@ -25,12 +24,12 @@ const begunMax = 1_000
 interface Publishing {
   publisher: Publisher
   confirmations: Confirmations
+  copyRules: TopicCopyRules
   linger: BatchLinger | undefined
   begun: readonly FeedId[]
 }
 
-interface PublishersOptions extends TopicsOptions {
-  mayFindPeer(): boolean
+interface PublishersOptions extends CopyRulesOptions {
   onTopic(topic: TopicName): void
 }
 
@@ -60,6 +59,7 @@ export class Publishers {
   }
 
   onConfirmed(peer: PeerId, topic: TopicName, feed: FeedId, seq: number, isBusy?: boolean): void {
+    this.#options.placement.unsent.onConfirmed(peer, topic, feed, seq)
     const known = this.#publishers.get(topic)
     if (isBusy !== undefined && known?.publisher.tip?.feed === feed) known.linger?.onStored(peer, seq, isBusy)
     known?.confirmations.onConfirmed(peer, feed, seq)
@@ -67,9 +67,11 @@ export class Publishers {
 
   recheck(): void {
     for (const [confirmations, topic] of this.#waiting) {
+      const refusal = passingKindOf(topic) ? undefined : this.#options.joining.refusal
+      if (refusal !== undefined) confirmations.fail(refusal)
       confirmations.recheck()
-      if (confirmations.wanted > 0) this.#options.placement.seekCarriers(topic, confirmations.wanted)
-      if (confirmations.isReplicated || (confirmations.wanted > 0 && this.#needsDisk(topic))) this.#seekDisk(topic)
+      const kinds = new Map(Array.from(confirmations.waits(), (wait) => [wait.confirm, wait]))
+      for (const wait of kinds.values()) this.of(topic).copyRules.seek(wait)
     }
   }
 
@@ -107,8 +109,8 @@ export class Publishers {
       if (isWaiting) this.#waiting.set(confirmations, topic)
       else this.#waiting.delete(confirmations)
     }
-    const copyRules = this.#copyRules(topic)
-    const confirmations = new Confirmations(clock, () => autoNeed(this.#around(topic)), {
+    const copyRules = new TopicCopyRules(topic, this.#options)
+    const confirmations = new Confirmations(clock, () => copyRules.autoNeed(), {
       isMemory,
       onWaits,
       copyRules,
@@ -157,11 +159,13 @@ export class Publishers {
       meter,
       onConfirmed: (count) =>
         this.#options.isQueue(topic) && this.#options.traffic.of('queue', topic).add('stored', count),
-      onAlone: passingKindOf(topic) ? undefined : (count) => this.#options.secondDisk.onConfirmedAlone(count),
+      onCopies: passingKindOf(topic)
+        ? undefined
+        : (count, copies) => this.#options.secondDisk.onConfirmed(count, copies + Number(!isMemory)),
       onFailed: (error) => this.#options.onStorageError(topic, error),
-      seekCarriers: (need) => placement.seekCarriers(topic, need),
+      seekCarriers: (wait) => copyRules.seek(wait),
     })
-    const publishing: Publishing = { publisher, confirmations, linger, begun: [] }
+    const publishing: Publishing = { publisher, confirmations, copyRules, linger, begun: [] }
     this.#publishers.set(topic, publishing)
     this.#options.onTopic(topic)
     return publishing
@@ -172,55 +176,5 @@ export class Publishers {
     const { me, placement, hybrid } = this.#options
     const log = placement.openedLog(topic)
     if (log?.feeds.values().some(({ author }) => author === me)) hybrid.observe({ time: log.newestTime + 1, tick: 0 })
-  }
-
-  #copyRules(topic: TopicName): CopyRule[] {
-    const { placement, members } = this.#options
-    return [
-      {
-        lack: 'no peer in another zone has',
-        isNeeded: (wait) => needsOtherZone(this.#around(topic), wait),
-        isMetBy: (peer) => placement.zoneCopy.isElsewhere(peer),
-      },
-      {
-        lack: 'the confirmation needs a second disk, but no other peer has',
-        isNeeded: ({ isReplicated }) => this.#needsDisk(topic) || (isReplicated === true && members.expectedDisks >= 3),
-        isMetBy: (peer) => members.hasDisk(peer),
-      },
-    ]
-  }
-
-  /** Heartbeats, acknowledgements and requests confirm no message, so they never wait for a disk. */
-  #needsDisk(topic: TopicName): boolean {
-    const { secondDisk, isStrictQueue } = this.#options
-    return passingKindOf(topic) === undefined && (secondDisk.isNeeded || isStrictQueue(topic))
-  }
-
-  /** All keepers of a topic may run in memory. */
-  #seekDisk(topic: TopicName): void {
-    const { me, members, placement, friends } = this.#options
-    if (placement.carriers(topic).some((peer) => members.hasDisk(peer))) return
-    const best = members
-      .ranked(topic)
-      .find((peer) => peer !== me && members.hasDisk(peer) && !members.isUnreachable(peer))
-    if (best !== undefined) friends.requestCarry(best, topic, !placement.keepersOf(topic).includes(best))
-  }
-
-  #around(topic: TopicName): Surroundings {
-    const { placement, mayFindPeer } = this.#options
-    return {
-      hasCarrier: () => placement.carriers(topic).length > 0,
-      mayFindPeer,
-      roles: () => this.#roles(),
-      otherZones: () => placement.zoneCopy.others,
-      hasCarrierElsewhere: () => placement.carriers(topic).some((peer) => placement.zoneCopy.isElsewhere(peer)),
-    }
-  }
-
-  *#roles(): Generator<string | undefined> {
-    const { sync, presence, friendIds } = this.#options
-    for (const peer of sync.friends()) yield presence.card(peer)?.role
-    for (const card of presence.cards()) yield card.role
-    for (const peer of friendIds()) yield presence.card(peer)?.role
   }
 }

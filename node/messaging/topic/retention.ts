@@ -13,9 +13,11 @@ import type { StoredSettings } from '../../cluster/registry/topics.ts'
 import type { RetentionRule, TopicLog } from '../../storage/store/topic-log.ts'
 import { AgeClock } from './age-clock.ts'
 import type { OnLimit } from './stall-alerts.ts'
+import type { Unsent } from './unsent.ts'
 
 export interface RetentionOptions {
   rule: RetentionRule
+  unsent: Unsent
   /** Returns the topic's cluster-wide settings. */
   settings(topic: TopicName): StoredSettings
   /** Whether the topic stores a queue that refuses messages when it is full, and must therefore drop none. */
@@ -44,6 +46,8 @@ export class Retention {
   #hasWarned = false
   /** Whether queues that must drop nothing take more than their share of `totalBytesMax`. */
   #isMemoryFull = false
+  /** The same for the unsent records that `neverDrop` keeps. */
+  #isMemoryFullOfUnsent = false
   readonly #passes = new Serial()
 
   constructor(options: RetentionOptions) {
@@ -56,14 +60,29 @@ export class Retention {
     return this.#ageClock.resume(this.#options.state)
   }
 
-  /** Whether the log stores a queue that must refuse messages, because a size limit of this peer is reached. */
+  /** Whether the log must refuse messages, because a size limit of this peer is reached. */
   isFull(log: TopicLog): boolean {
     const { rule, isRefusing, totalBytesMax } = this.#options
     // The messages of subjects have an allowance of their own. See `MessageCleanup`.
     const lacksMemory =
       totalBytesMax !== undefined && (isOwn(log.topic) ? log.bytes > totalBytesMax / 2 : this.#isMemoryFull)
     const isAtLimit = lacksMemory || (rule.maxBytes !== undefined && log.bytes > rule.maxBytes)
-    return isAtLimit && isRefusing?.(log.topic) === true
+    return (isAtLimit && isRefusing?.(log.topic) === true) || this.isFullOfUnsent(log)
+  }
+
+  /** Whether a size limit is reached by records that must stay until another replica has them. */
+  isFullOfUnsent(log: TopicLog): boolean {
+    const { rule, unsent } = this.#options
+    const { maxBytes = Number.POSITIVE_INFINITY } = rule
+    if (!unsent.areKept || isOwn(log.topic)) return false
+    if (this.#isMemoryFullOfUnsent) return true
+    return log.bytes > maxBytes && !unsent.hasReplica(log.topic) && this.#keptBytes(log) > maxBytes
+  }
+
+  #keptBytes(log: TopicLog): number {
+    const { unsent } = this.#options
+    const first = unsent.areKept ? unsent.firstOffset(log) : log.endOffset
+    return first < log.endOffset ? log.bytesFrom(first) : 0
   }
 
   /** Returns the offset before which the peer's limits would remove records, if the queue were not exempt from them. */
@@ -112,7 +131,7 @@ export class Retention {
     if (rule.maxAgeMs !== undefined) clock.tasks.run('save the time', this.#ageClock.save(state))
     // Iterate over a copy, so that the pass ends even if topics are opened faster than it visits them.
     for (const log of [...logs()]) {
-      if (this.isFull(log)) this.#options.onFull?.(log.topic)
+      if (this.isFull(log) && this.#options.isRefusing?.(log.topic)) this.#options.onFull?.(log.topic)
       const { maxAgeMs, maxBytes, maxRecords, segmentBytesMax } = this.#ruleOf(log)
       if ((maxAgeMs ?? maxBytes ?? maxRecords ?? segmentBytesMax) !== undefined || log.hasHidden)
         await this.#applyTo(log)
@@ -137,23 +156,26 @@ export class Retention {
 
   async #applyTo(log: TopicLog): Promise<void> {
     const { tasks } = this.#options.clock
-    await log.retain(this.#ruleOf(log), this.#ageNow).catch(tasks.reporting('apply retention', diskErrors))
+    const rule = this.#options.unsent.guard(log, this.#ruleOf(log))
+    await log.retain(rule, this.#ageNow).catch(tasks.reporting('apply retention', diskErrors))
   }
 
   /** Removes the oldest records of the largest topics until all topics together fit into `totalBytesMax`. */
   async #limitTotal(): Promise<void> {
-    const { totalBytesMax, logs } = this.#options
+    const { totalBytesMax, logs, unsent } = this.#options
     if (totalBytesMax === undefined) return
     const largest = [...logs()].filter(({ topic }) => !isOwn(topic)).sort((a, b) => b.bytes - a.bytes)
     let excess = largest.reduce((sum, { bytes }) => sum + bytes, -totalBytesMax)
     const isNearLimit = excess > (queuesShare - 1) * totalBytesMax
     const spared = new Set(largest.filter(({ topic }) => isNearLimit && this.#options.isRefusing?.(topic)))
     this.#isMemoryFull = spared.values().reduce((sum, { bytes }) => sum + bytes, 0) > queuesShare * totalBytesMax
+    const kept = isNearLimit ? largest.reduce((sum, log) => sum + this.#keptBytes(log), 0) : 0
+    this.#isMemoryFullOfUnsent = kept > queuesShare * totalBytesMax
     for (const log of largest) {
       if (excess <= 0) return
       if (spared.has(log)) continue
       const before = log.bytes
-      await log.retain({ maxBytes: before - excess }, this.#ageNow).catch(expecting(...diskErrors))
+      await log.retain(unsent.guard(log, { maxBytes: before - excess }), this.#ageNow).catch(expecting(...diskErrors))
       excess -= before - log.bytes
       if (log.bytes < before) this.#warnOnce()
     }

@@ -26,8 +26,10 @@ import type {
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
+import type { Joining } from '../../cluster/members/joining.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { SecondDisk } from '../../cluster/members/second-disk.ts'
+import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import { type Deletion, parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Presence } from '../../network/presence/presence.ts'
@@ -77,9 +79,11 @@ export interface TopicsOptions {
   members: Members
   friends: Pick<Friends, 'requestCarry' | 'keep' | 'reach'>
   secondDisk: SecondDisk
+  joining: Joining
+  exchange: Pick<RegistryExchange, 'wasEverLevel' | 'isFetching'>
   traffic: Traffic
   isQueue(topic: TopicName): boolean
-  /** Returns an error while the topic takes no new records, because disk space is short. */
+  /** Returns an error while the topic takes no new records, for example because disk space is short. */
   refusalOf(topic: TopicName): Error | undefined
   /** Whether the topic stores a queue whose clients expect a second copy of each confirmed message. */
   isStrictQueue(topic: TopicName): boolean
@@ -229,7 +233,9 @@ export class Topics {
     const refusal = this.#options.refusalOf(topic)
     if (refusal !== undefined) return new FullWriter(writer, refusal, isInternal)
     if (!this.isFull(topic)) return writer
-    const message = `queue ${topic} has reached this peer's size limit: send again after consumers have acknowledged some messages`
+    const message = this.#options.placement.isFullOfUnsent(topic)
+      ? `${topic} has reached this peer's size limit with records that no other replica has: send again after this peer has reconnected`
+      : `queue ${topic} has reached this peer's size limit: send again after consumers have acknowledged some messages`
     return new FullWriter(writer, new GrapevineError('QueueTooLong', message, { queue: topic }), isInternal)
   }
 
@@ -326,6 +332,7 @@ export class Topics {
    */
   recheck(): void {
     this.#options.placement.zoneCopy.refresh()
+    this.#options.joining.update()
     this.#checkSearch()
     this.publishers.recheck()
   }

@@ -9,7 +9,7 @@ import { knowsZones } from '../../network/presence/ranking.ts'
 
 export interface ZoneCopyOptions {
   me: PeerId
-  members: Pick<Members, 'cardOf' | 'cards' | 'known' | 'zoneOf'>
+  members: Pick<Members, 'cardOf' | 'cards' | 'known' | 'zoneOf' | 'disks'>
 }
 
 /**
@@ -36,11 +36,19 @@ export class ZoneCopy {
     this.#others = undefined
   }
 
-  /** A member without a zone counts as a zone of its own. A guest without a zone may run anywhere, so it does not. */
+  /** A member without a zone counts as a zone of its own. A guest is no zone, and neither is a copy in memory. */
   isElsewhere(peer: PeerId): boolean {
     const { me, members } = this.#options
     const zone = members.zoneOf(peer)
-    return zone === undefined ? members.cardOf(peer)?.role === 'peer' : zone !== members.zoneOf(me)
+    return members.disks.isEligible(peer) && (zone === undefined || zone !== members.zoneOf(me))
+  }
+
+  /** Whether all holders are in one zone, although a disk in another zone can be reached. */
+  couldSpread(holders: readonly PeerId[]): boolean {
+    const { members } = this.#options
+    const zone = holders[0] && members.zoneOf(holders[0])
+    if (zone === undefined || holders.some((peer) => members.zoneOf(peer) !== zone)) return false
+    return members.disks.reachable().some((peer) => (members.zoneOf(peer) ?? zone) !== zone)
   }
 
   #findOthers(): OtherZones {
@@ -48,7 +56,10 @@ export class ZoneCopy {
     const own = members.zoneOf(me)
     // The keepers are not spread over zones while a peer of an earlier release runs.
     if (own === undefined || !members.cards().every(knowsZones)) return 'none'
-    const others = members.known().filter(({ peer }) => (members.zoneOf(peer) ?? own) !== own)
+    const replicas = members.known().filter(({ peer }) => members.disks.counts(peer))
+    // This peer is a guest or runs in memory, and every replica is elsewhere.
+    if (!replicas.some(({ peer }) => members.zoneOf(peer) === own)) return 'none'
+    const others = replicas.filter(({ peer }) => (members.zoneOf(peer) ?? own) !== own)
     if (others.length === 0) return 'none'
     if (others.some(({ peer }) => members.cardOf(peer)?.role === 'peer')) return 'running'
     return new Set(others.map(({ peer }) => members.zoneOf(peer))).size > 1 ? 'cut-off' : 'absent'

@@ -264,6 +264,14 @@ export class Friends implements LinkHandler {
     if (backoff.isSurplus(peer) || backoff.ready(peer, this.#host.clock.now())) this.#dial(peer)
   }
 
+  /** Ends the back-off of these peers and of the join addresses. */
+  retry(peers: readonly PeerId[]): void {
+    for (const target of [...peers, ...this.joins().map(({ address }) => address)])
+      this.#dialler.backoff.retrySoon(target)
+    for (const peer of peers.filter((each) => this.isUnreachable(each)).slice(0, limits.dialsMax)) this.reach(peer)
+    this.#decideSoon()
+  }
+
   /** Keeps the connection to the peer for `limits.keptFriendMs`, even if this peer has enough friends. */
   keep(peer: PeerId): void {
     this.#kept.keep(peer, this.#host.clock.now())

@@ -80,6 +80,7 @@ export async function assemble(options: LibraryOptions): Promise<HostLibp2p> {
     traffic: options.traffic,
     trafficOf: options.trafficOf,
     onRefused: rateLimited(ports.clock, options.onRefused),
+    onHandshakeFailed: options.onHandshakeFailed,
     onTwin: options.onTwin ?? (() => undefined),
     encrypted: new WeakSet(),
     twins: new WeakSet(),

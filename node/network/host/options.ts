@@ -1,5 +1,5 @@
 import type { Ports } from '../../base/ports.ts'
-import type { OnRefused } from './transport.ts'
+import type { FailedHandshake, OnRefused } from './transport.ts'
 
 export interface HostOptions {
   /** The 32-byte seed of the peer's Ed25519 identity key. */
@@ -12,6 +12,7 @@ export interface HostOptions {
   ports: Ports
   /** Called when a handshake fails, at most once per remote host in `limits.refusedEveryMs`. */
   onRefused: OnRefused
+  onHandshakeFailed?: (failed: FailedHandshake) => void
   /**
    * Called on each contact with another process that has our identity, for example from a copy of our data directory.
    */

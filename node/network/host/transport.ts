@@ -34,6 +34,13 @@ const reasons = {
   greeting: 'is not a Grapevine peer',
 }
 
+/** A handshake that this peer began, and that the other side refused. */
+export interface FailedHandshake {
+  address: string
+  cause: keyof typeof reasons
+  reason: string
+}
+
 export interface ConnectionWatch {
   traffic: Traffic
   trafficOf: TrafficOf
@@ -44,6 +51,8 @@ export interface ConnectionWatch {
   wrongPeers: WeakSet<object>
   onTwin: () => void
   onRefused: OnRefused
+  /** Unlike `onRefused`, this is not rate-limited. */
+  onHandshakeFailed?: ((failed: FailedHandshake) => void) | undefined
 }
 
 type TransportFactory = NonNullable<NetworkParts['transports']>[number]
@@ -143,17 +152,19 @@ async function upgrade<T>(
     const address = connection.remoteAddr.toString()
     // The relay has checked the secret of both sides, so a relayed handshake fails only because the circuit broke.
     if (isRelayed(address)) throw new Error('the relayed connection broke off', { cause: error })
-    const reason = reasonOf(connection, watch)
+    const cause = causeOf(connection, watch)
+    const reason = reasons[cause]
+    if (connection.direction === 'outbound') watch.onHandshakeFailed?.({ address, cause, reason })
     watch.onRefused(address, reason)
     if (watch.wrongPeers.has(connection)) throw new WrongPeerError(address, error)
     throw new Error(`it ${reason}`, { cause: error })
   }
 }
 
-function reasonOf(connection: MultiaddrConnection, { encrypted, wrongPeers }: ConnectionWatch): string {
-  if (wrongPeers.has(connection)) return reasons.identity
-  if (!encrypted.has(connection)) return reasons.greeting
-  return connection.direction === 'inbound' ? reasons.brokenOff : reasons.mesh
+function causeOf(connection: MultiaddrConnection, { encrypted, wrongPeers }: ConnectionWatch): keyof typeof reasons {
+  if (wrongPeers.has(connection)) return 'identity'
+  if (!encrypted.has(connection)) return 'greeting'
+  return connection.direction === 'inbound' ? 'brokenOff' : 'mesh'
 }
 
 function countBytes(

@@ -16,15 +16,28 @@ export function rankByHash(topic: TopicName, peers: readonly PeerId[]): PeerId[]
 }
 
 /**
- * Returns the peers in the order in which they become replicas of the topic: the best peer of each zone, then the
- * second best of each zone, and so on. A peer without a zone counts as a zone of its own.
+ * Returns the peers in the order in which they become replicas of the topic. Peers with a disk come before peers in
+ * memory.
  */
 export function rankReplicas(topic: TopicName, cards: readonly Placed[]): PeerId[] {
-  const ranked = rankByHash(
-    topic,
-    cards.map(({ peer }) => peer),
-  )
-  if (cards.every(({ zone }) => zone === undefined) || !cards.every(knowsZones)) return ranked
+  const hasDisks = cards.some(({ storage }) => storage === 'disk')
+  const tiers = Object.groupBy(cards, ({ storage }) => (hasDisks && storage === 'memory' ? 'last' : 'first'))
+  const usesZones = cards.every(knowsZones)
+  return [tiers.first ?? [], tiers.last ?? []].flatMap((tier) => {
+    const ranked = rankByHash(
+      topic,
+      tier.map(({ peer }) => peer),
+    )
+    return usesZones ? spreadOverZones(ranked, tier) : ranked
+  })
+}
+
+/**
+ * Returns the best peer of each zone, then the second best of each zone, and so on. A peer without a zone counts as a
+ * zone of its own.
+ */
+function spreadOverZones(ranked: PeerId[], cards: readonly Placed[]): PeerId[] {
+  if (cards.every(({ zone }) => zone === undefined)) return ranked
   const zones = new Map(cards.map(({ peer, zone }) => [peer, zone]))
   const taken = new Map<string, number>()
   const rounds: PeerId[][] = []

@@ -34,6 +34,8 @@ export interface SyncEvents {
    * is undefined if the confirmation came from a frontier rather than from a `stored` frame.
    */
   onConfirmed(peer: PeerId, topic: TopicName, feed: FeedId, seq: number, isBusy?: boolean): void
+  /** This peer has stored batches of another peer. */
+  onReplicated(topic: TopicName, author: PeerId): void
   onMisbehaved(peer: PeerId, reason: string): void
   onFork(topic: TopicName, proof: ForkProof): void
   onStorageError(topic: TopicName, error: unknown): void
@@ -346,6 +348,7 @@ export class Sync {
     hybrid.observe({ time, tick })
     const isPatient = arrivals.every((arrival) => arrival.isPatient)
     this.#friends.get(last.author)?.confirmations.confirm(last, isPatient, isBusy())
+    this.#options.events.onReplicated(topic, last.author)
     this.#pendingHeads.onStored(topic, feed, seq)
     let bytes = 0
     const now = clock.now()

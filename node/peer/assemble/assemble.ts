@@ -60,6 +60,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     clock: host.clock,
     isExcluded: (id) => rooms.gate?.keyring.excluded.includes(id) === true,
     level: met,
+    events,
     onLimit: events.onLimit,
     drain: () => peer.drain(),
     onRemoved: () => {

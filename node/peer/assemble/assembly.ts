@@ -13,6 +13,7 @@ import type { UnmetOptions } from '../../broker/unmet-options.ts'
 import type { PinningDisk } from '../../cluster/backup/pins.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
+import type { Joining } from '../../cluster/members/joining.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
@@ -89,6 +90,7 @@ export interface NetworkRooms {
   queueRegistry: QueueRegistry
   pulses: Pulses
   calls: Calls
+  joining: Joining
   members: Members
   claims: Claims
   roundTrips: RoundTrips

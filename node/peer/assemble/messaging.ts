@@ -57,6 +57,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     keep: options.keep,
     placedOf: (topic) => logs.placements.peersOf(topic),
     retention: options.retention,
+    neverDrop: options.neverDrop,
+    onUnsentRemoved: events.onUnsentRemoved,
     isRefusing: (topic) => {
       if (topic.startsWith(topicPrefixes.messages)) return options.neverDrop
       if (isOwn(topic) || logs.queues.has(topic)) return false
@@ -90,10 +92,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     traffic: new Traffic(clock),
     isQueue: (topic) => !isOwn(topic) && queues.rules.catalog.has(topic),
     refusalOf: (topic) => {
-      const isShort = store.space.isLow || members.areLowOnDisk
-      return isShort && (!isOwn(topic) || topic.startsWith(topicPrefixes.messages))
-        ? store.space.refusal(topic)
-        : undefined
+      if (isOwn(topic) && !topic.startsWith(topicPrefixes.messages)) return undefined
+      return store.space.isLow || members.areLowOnDisk ? store.space.refusal(topic) : network.joining.refusal
     },
     isStrictQueue: (topic) => queues.engines.shouldMigrate(topic),
     logQueueOf: (topic) => logs.queues.open(topic),

@@ -13,6 +13,7 @@ import { userKinds } from '../../broker/user-entries.ts'
 import { Claims } from '../../cluster/claim/claims.ts'
 import { Calls } from '../../cluster/members/calls.ts'
 import { MemberEntries, memberKinds } from '../../cluster/members/entries.ts'
+import { Joining } from '../../cluster/members/joining.ts'
 import { Members } from '../../cluster/members/members.ts'
 import { clusterSettingKind } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -86,6 +87,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     mesh,
     ports: gate?.ports ?? ports,
     onRefused,
+    onHandshakeFailed: (failed) => assembly.rooms?.joining.onHandshakeFailed(failed),
     onTwin,
   })
   onClose(() => host.stop())
@@ -159,6 +161,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     ],
     onEntry: (entry) => onRegistryEntry(assembly, entry),
     onDropped: (name) => {
+      assembly.members?.entries.onDropped(name)
       assembly.rooms?.routing.onDropped(name)
       assembly.rooms?.subjects.onDropped(name)
       assembly.rooms?.schemas.gate.onEntry(name)
@@ -174,6 +177,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     random,
     isLarge: () => presence.isLarge,
     isOutdated: (peer) => presence.card(peer) !== undefined && presence.card(peer)?.storage === undefined,
+    onFirstLevel: () => assembly.rooms?.topics.recheck(),
     links: () => friends.links(),
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })
@@ -200,11 +204,13 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
   const queueRegistry = new QueueRegistry(entries, registry, (entry) => exchange.publish(entry))
   const tell = (entry: Entry) => exchange.publish(entry)
   const calls = new Calls({ me: host.id, clock, random, friends: () => friends })
+  const isAnswered = () => friends.isJoinAnswered || assembly.discoveries.some((each) => each.isAnswered)
   const members = new Members({
     me: host.id,
     presence,
     entries: new MemberEntries(entries, tell),
     expectPeers: assembly.options.expectPeers,
+    role: options.temporary ? 'temporary' : options.role,
     clock,
     friends: () => friends,
     searched: async () => {
@@ -212,10 +218,21 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     },
     joins: () => ({
       targets: [...options.join, ...options.names.map(({ name, port }) => `dns:${name}:${port}`)],
-      isAnswered: friends.isJoinAnswered || assembly.discoveries.some(({ isAnswered }) => isAnswered),
+      isAnswered: isAnswered(),
     }),
   })
   assembly.members = members
+  const joining = new Joining({
+    applies: options.data === null && options.join.length + options.names.length > 0,
+    hasSecret: gate !== undefined,
+    clock: host.clock,
+    disks: members.disks,
+    presence,
+    events,
+    isAnswered,
+    joins: () => [...friends.joins(), ...assembly.discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],
+    mayReachJoin: () => friends.mayReachJoin(),
+  })
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
   await gate?.open(host, (peer) => members.entries.removalOf(peer) !== undefined)
   const roundTrips: RoundTrips = new RoundTrips(host.clock, () => friends.list())
@@ -307,6 +324,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     queueRegistry,
     pulses,
     calls,
+    joining,
     members,
     claims,
     roundTrips,
@@ -319,6 +337,12 @@ function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]
   const { events, ports } = assembly
   return {
     onConfirmed: (...confirmed) => assembly.rooms?.topics.publishers.onConfirmed(...confirmed),
+    onReplicated: (topic, author) => {
+      const { rooms } = assembly
+      if (ports.disk.isMemory) rooms?.placement.unsent.onStored(topic, author)
+      // An author needs a direct connection for its confirmations, even if many peers in memory share few disks.
+      else if (rooms?.members.isMixed) rooms.friends.keep(author)
+    },
     onMisbehaved: (peer, reason) => assembly.rooms?.friends.misbehaved(peer, reason),
     onFork: (topic, proof) => {
       const { author } = proof.a

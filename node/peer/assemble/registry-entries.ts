@@ -6,8 +6,11 @@ import type { Assembly } from './assembly.ts'
 
 export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   const { rooms, members, events } = assembly
-  const removed = members?.entries.onEntry(entry)
-  if (removed !== undefined) rooms?.membership.onRemoval(removed)
+  const described = members?.entries.onEntry(entry)
+  if (described !== undefined) {
+    members?.disks.onEntry(described)
+    rooms?.membership.onEntry(described)
+  }
   rooms?.routing.onEntry(entry)
   rooms?.subjects.onEntry(entry)
   rooms?.temporary.onEntry(entry)

@@ -1,6 +1,6 @@
 /** Lists the members of the cluster with their topics and votes, and finds missing replicas and voters. */
 
-import type { LogStatus, Member, PeerId, Shortfall, TopicName } from '../../base/types.ts'
+import type { Guest, LogStatus, Member, PeerId, Shortfall, TopicName } from '../../base/types.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import type { Holdings } from '../../cluster/members/holdings.ts'
 import type { MembershipOptions } from './membership.ts'
@@ -27,10 +27,24 @@ export class MemberList {
     return Promise.all(listed.map((id) => this.#describe(id, logs)))
   }
 
+  /** A command's temporary peer does not list itself. */
+  guests(): Guest[] {
+    const { members, presence } = this.#options
+    const running = [...presence.cards()].flatMap(({ peer, role }) =>
+      role === 'guest' && !members.entries.has(peer) && !members.entries.removalOf(peer) ? peer : [],
+    )
+    return Array.from(new Set([...members.entries.guests(), ...running]), (id) => {
+      const [card, record] = [members.cardOf(id), members.entries.guestRecordOf(id)]
+      const { name, zone } = card ?? record ?? {}
+      const state = card !== undefined ? 'running' : record?.isStopped ? 'stopped' : 'absent'
+      return { id, name, ...(zone !== undefined && { zone }), state, isInMemory: card?.storage === 'memory' }
+    })
+  }
+
   /** Absent members count too: a cluster of three that has lost a peer lacks replicas until that peer is removed. */
   async shortfalls(isLocal: boolean): Promise<Shortfall[]> {
     const { me, members, claims, logs } = this.#options
-    const ids = this.#ids().filter((id) => members.entries.removalOf(id) === undefined)
+    const ids = this.#ids().filter((id) => members.disks.counts(id) && members.departureOf(id) !== 'removed')
     const running = ids.filter((id) => members.cardOf(id) !== undefined)
     const ofLogs = (await logs(isLocal)).flatMap(({ name, replicas, state }) =>
       state.map(({ partition, voters }): Shortfall => {
@@ -63,7 +77,7 @@ export class MemberList {
       .map((name) => ({
         kind: 'topic',
         name,
-        has: carriersOf(name).filter((peer) => !members.isLeftBehind(peer)).length,
+        has: carriersOf(name).filter((peer) => members.disks.counts(peer) && !members.isLeftBehind(peer)).length,
         wanted: Math.min(placement.keepOf(name), ids.length),
       }))
   }
@@ -78,7 +92,7 @@ export class MemberList {
     const [card, record] = [members.cardOf(id), members.entries.recordOf(id)]
     const topics = id === me ? (card?.topics ?? []) : await holdings.of(id)
     const zone = members.zoneOf(id)
-    const isRemoving = members.entries.removalOf(id) !== undefined
+    const isRemoving = members.departureOf(id) === 'removed'
     return {
       id,
       name: card?.name ?? record?.name,

@@ -5,15 +5,18 @@
  * - `members/holdings.ts` remembers the topics of absent members.
  * - `catch-up.ts` decides when a starting peer is ready.
  * - `removal.ts` runs on the peer that received the removal command.
- * - `departure.ts` runs on the peer that is being removed.
+ * - `departure.ts` runs on the peer that is being removed, or is becoming a guest.
+ * - `handover.ts` makes sure that other peers have the records of a peer that stops or leaves.
  */
 
+import type { PeerEvents } from '../../base/peer-events.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { LogStatus, PeerId } from '../../base/types.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import { Holdings } from '../../cluster/members/holdings.ts'
+import type { Joining } from '../../cluster/members/joining.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import type { OnLimit } from '../../messaging/topic/stall-alerts.ts'
@@ -22,6 +25,7 @@ import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import { CatchUp } from './catch-up.ts'
 import { Departure } from './departure.ts'
+import { Handover } from './handover.ts'
 import { MemberList } from './member-list.ts'
 import { Removal } from './removal.ts'
 
@@ -34,7 +38,9 @@ export interface MembershipOptions {
   isExcluded(peer: PeerId): boolean
   readonly placement: ReplicaPlacement
   readonly sync: Sync
-  readonly friends: Pick<Friends, 'requestCarry' | 'forget'>
+  readonly friends: Pick<Friends, 'requestCarry' | 'forget' | 'retry'>
+  readonly joining: Joining
+  readonly events: Pick<PeerEvents, 'warn'>
   readonly state: StateDb
   /** A monotonic clock. */
   readonly clock: Clock
@@ -52,6 +58,7 @@ export class Membership {
   readonly list: MemberList
   readonly removal: Removal
   readonly departure: Departure
+  readonly handover: Handover
   readonly catchUp: CatchUp
   readonly #options: MembershipOptions
   readonly #holdings: Holdings
@@ -71,14 +78,16 @@ export class Membership {
       logs: () => logs.statuses(false),
       isClosed,
     })
+    this.handover = new Handover(options)
     this.departure = new Departure({
       ...options,
+      handover: this.handover,
       votes: () => logs.countVotes() + Number(claims.arbiters.includes(me)),
     })
   }
 
-  /** Call this when the registry entry about the removal of `peer` has changed. */
-  onRemoval(peer: PeerId): void {
+  /** Call this when a registry entry about the membership of `peer` has changed. */
+  onEntry(peer: PeerId): void {
     const { members, friends } = this.#options
     this.departure.look()
     if (members.entries.removalOf(peer) !== 'done') return
@@ -89,6 +98,7 @@ export class Membership {
   async close(): Promise<void> {
     this.#isClosed = true
     this.departure.close()
+    this.handover.close()
     this.catchUp.close()
     await this.#holdings.close()
   }

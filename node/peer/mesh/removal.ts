@@ -7,7 +7,7 @@ import { within } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
-import type { LogPartition, LogStatus, Member, PeerId, RemovePeerOptions, TopicName } from '../../base/types.ts'
+import type { Guest, LogPartition, LogStatus, Member, PeerId, RemovePeerOptions, TopicName } from '../../base/types.ts'
 import { checkOptions, invalidOption } from '../../base/validate.ts'
 import type { Subject } from '../../cluster/members/calls.ts'
 import type { Holdings } from '../../cluster/members/holdings.ts'
@@ -53,7 +53,13 @@ export class Removal {
     const { force, timeoutMs } = checkOptions(removeOptions, options)
     const { members, memberList, clock, logs, isClosed } = this.#options
     await members.met()
-    const member = findPeer(name, await memberList.list(await logs()))
+    const all = await memberList.list(await logs())
+    // A guest often has the host name of a member.
+    const guests = all.some((each) => each.name === name)
+      ? []
+      : memberList.guests().filter(({ isInMemory }) => !isInMemory)
+    const member = findPeer<Member | Guest>(name, [...all, ...guests])
+    if (!('votes' in member)) return this.#forget(member, force)
     const { id } = member
     if (members.entries.removalOf(id) === undefined || member.state !== 'running') await this.#begin(member, force)
     const endsAt = clock.now() + timeoutMs
@@ -70,6 +76,16 @@ export class Removal {
       else await clock.tasks.sleep(lookMs)
     }
     return member
+  }
+
+  /** No other peer knows whether a guest has unsent records. */
+  async #forget(guest: Guest, force: boolean): Promise<Member> {
+    if (guest.state === 'running' || !force) {
+      const message = `guest ${guest.id} was not removed: it may have records that no member has. Stop it while it is connected, and then force the removal`
+      throw new GrapevineError('RemovalRefused', message, { peer: guest.id, topics: [], logs: [] })
+    }
+    await this.#options.members.entries.setRemoval(guest.id, 'done')
+    return { ...guest, isRemoving: false, isArbiter: false, topics: [], votes: [] }
   }
 
   /** Removals of running members begin one at a time, so that the members cannot count on each other as heirs. */
@@ -120,11 +136,13 @@ export class Removal {
   }
 
   async #left(member: Member, all: readonly Member[]): Promise<{ votes: number; topics: number }> {
-    const { calls, clock, placement } = this.#options
+    const { calls, clock, placement, members } = this.#options
     const ask = (signal: AbortSignal) => calls.call(member.id, progressCalls, null, signal)
     const told = member.state === 'running' ? await within(clock, limits.logKnownMs, ask) : undefined
     if (told !== undefined) return told
-    const staying = all.filter(({ state, isRemoving }) => state === 'running' && !isRemoving)
+    const staying = all.filter(
+      ({ id, state, isRemoving }) => state === 'running' && !isRemoving && members.disks.counts(id),
+    )
     const copies = countCopies(staying)
     const lacksCopies = (topic: TopicName) => {
       const count = copies.get(topic) ?? 0

@@ -286,11 +286,13 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return shown
   }
 
-  recordsOf(author: PeerId): number {
+  recordsOf(author: PeerId, from = this.startOffset, to = this.endOffset): number {
+    if (from >= to) return 0
     const { rows, feeds } = this.#logIndex
     const own = new Set([...feeds.values()].filter((feed) => feed.author === author).map(({ number }) => number))
     let records = 0
-    for (let row = rows.first; row < rows.end; row++) {
+    const isInRange = (row: number) => row < rows.end && rows.firstOffset(row) < to
+    for (let row = this.#firstShown(rows.find(from)); isInRange(row); row = this.#firstShown(row + 1)) {
       const { feed, count } = rows.get(row)
       if (own.has(feed)) records += count
     }
@@ -365,6 +367,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
       const before = this.batches
       const count = countRemovable(this.#logIndex, await this.#withHidden(rule), now)
       if (count > 0) {
+        rule.onRemove?.(this.#logIndex.segments[count]?.firstOffset ?? this.endOffset)
         const dropping = dropSegments(this.#parts, this.#logIndex, this.#feedState, count)
         this.changed()
         await dropping
@@ -431,7 +434,9 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     const end = shown < rows.end ? rows.firstOffset(shown) : this.endOffset
     // Stop at the first damaged region: it may have held visible batches, and may still be repaired.
     const damaged = this.#logIndex.regions[0]?.offset ?? end
-    return { ...rule, beforeOffset: Math.max(rule.beforeOffset ?? 0, Math.min(end, damaged)) }
+    const hiddenEnd = Math.min(end, damaged)
+    const { beforeOffset = 0, keepFrom = this.endOffset } = rule
+    return { ...rule, beforeOffset: Math.max(beforeOffset, hiddenEnd), keepFrom: Math.max(keepFrom, hiddenEnd) }
   }
 
   scrub(): Promise<void> {

@@ -74,8 +74,10 @@ export interface RetentionRule {
   /** At least this many of the newest records are kept. Older segments are removed. */
   maxRecords?: number
   beforeOffset?: number
-  /** Records from this offset on are kept, regardless of the other fields. */
+  /** Records from this offset on are kept, regardless of the other fields, unless they are hidden. */
   keepFrom?: number
+  /** Called just before the records below the offset are removed. */
+  onRemove?(end: number): void
   /** The maximum size of future segments. */
   segmentBytesMax?: number
 }
@@ -185,8 +187,8 @@ export interface TopicLog {
   readonly hasHidden: boolean
   /** Whether the log has no batches other than hidden batches. */
   readonly isEmpty: boolean
-  /** Counts the records in this log that `author` published. */
-  recordsOf(author: PeerId): number
+  /** Counts the records in this log that `author` published, in the visible batches from `from` to before `to`. */
+  recordsOf(author: PeerId, from?: number, to?: number): number
   /** Returns a batch that is still being written. After a failed write, returns undefined until a write succeeds. */
   pendingAt(offset: number): StoredBatch | undefined
   onChange(act: () => void, options?: ListenOptions): () => void

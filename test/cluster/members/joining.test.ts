@@ -1,54 +1,58 @@
-/** A peer that cannot reach its cluster, in simulated time. */
+/** A peer in memory that does not reach the cluster in `join`. */
 import * as assert from 'uvu/assert'
+import { addressesOf, peerOf } from '../../helper/mesh.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
 import { on, withMesh } from '../claim/mesh.ts'
 
-const test = suite('joining')
-const create = (host, name) => on(host, (peer) => peer.log(name).create())
-const isReady = (host) => on(host, (peer) => peer.isCaughtUp(15_000))
+const test = suite('members')
+const troublesOf = async (peer) => (await peer.status()).troubles.filter(({ type }) => type === 'not-joined')
 
-test('a new peer whose join address does not answer waits for its cluster instead of founding another', () =>
-  withMesh(1, async ({ world, hosts: [first], add }) => {
-    await create(first, 'orders')
-    await on(first, (peer) => peer.log('orders').append('first'))
-    await first.stop()
-    const second = await add({ join: [first] })
-    const error = await refusal(create(second, 'orders'))
-    assert.equal([error.data.missing, await isReady(second)], [[first.address], false])
-    await first.start()
-    await world.sleep(30_000)
-    await create(second, 'orders')
-    assert.is((await on(second, (peer) => peer.log('orders').append('second'))).offset, 1)
-    assert.equal([(await second.peer.logs()).length, await isReady(second)], [1, true])
+test(
+  'without the right secret, every kind of publish fails and names the cause',
+  async ({ use, dir }) => {
+    const warnings = []
+    const onWarning = ({ message }) => warnings.push(message)
+    process.on('warning', onWarning)
+    use(() => process.off('warning', onWarning))
+    const server = await peerOf(use, { mesh: 'old', data: dir() })
+    await server.secret.rotate()
+    const join = await addressesOf(server)
+    const tryWith = async (mesh) => {
+      const app = await peerOf(use, { join, mesh })
+      // Another application with the same mistake is no cluster.
+      await peerOf(use, { mesh, join: await addressesOf(app) })
+      const sends = () => [app.queue('jobs').send(1), app.topic('news').publish(1), app.subjects().publish('a', 1)]
+      for (const _ of ['while joining', 'afterwards'])
+        for (const { code, message } of await Promise.all(sends().map((send) => refusal(send)))) {
+          assert.is(code, 'JoinRefused', `${mesh}: ${message}`)
+          assert.match(message, mesh === undefined ? 'GRAPEVINE_MESH' : 'current cluster secret')
+        }
+    }
+    await Promise.all([undefined, 'wrong', 'old'].map(tryWith))
+    await until(() => warnings.filter((text) => text.includes('publishes fail')).length === 3)
+  },
+  { deadlineMs: 60_000 },
+)
+
+test('a peer whose cluster is down warns before it confirms, until it has joined', () =>
+  withMesh(1, async ({ hosts: [server], add, until }) => {
+    await server.stop()
+    const app = await add({ ephemeral: true, join: [server] })
+    assert.is((await on(app, (peer) => peer.topic('news').publish(1))).copies, 0)
+    assert.match((await troublesOf(app.peer))[0].reason, server.address)
+    await server.start()
+    await until(async () => (await server.peer.topics())[0]?.records === 1)
+    assert.equal(await troublesOf(app.peer), [])
   }))
 
-test('a peer that has met its cluster, or that is in its own join list, does not wait', () =>
-  withMesh(2, async ({ world, hosts: [first, second] }) => {
-    await first.stop()
-    await second.stop()
-    await second.start()
-    await create(second, 'orders')
-
-    const join = []
-    const seeds = [world.addPeer({ join }), world.addPeer({ join })]
-    join.push(...seeds)
-    await seeds[1].start()
-    await create(seeds[1], 'orders')
-    assert.equal([await isReady(second), await isReady(seeds[1])], [true, true])
-  }))
-
-test('a restarted peer is ready only when it has the records that it missed', () =>
-  withMesh(2, async ({ world, hosts: [first, second] }) => {
-    const publish = () =>
-      on(first, (peer) => peer.topic('news', { codec: 'bytes' }).publish(world.random.bytes(500_000)))
-    await publish()
-    await second.stop()
-    for (let count = 0; count < 10; count++) await publish()
-    await second.start()
-    assert.is(await on(second, (peer) => peer.isCaughtUp(1)), false)
-    assert.is(await isReady(second), true)
-    assert.is((await second.peer.topics()).find(({ name }) => name === 'news').records, 11)
-  }))
+for (const options of [{ ephemeral: true }, { role: 'guest' }])
+  test(`with neverAlone, a peer with ${JSON.stringify(options)} confirms nothing before it has joined`, () =>
+    withMesh(1, async ({ hosts: [server], add }) => {
+      await server.stop()
+      const app = await add({ ...options, neverAlone: true, join: [server] })
+      assert.match((await refusal(on(app, (peer) => peer.topic('news').publish(1)))).message, 'still joining')
+    }))
 
 test.run()

@@ -50,6 +50,8 @@ function placementOver(
       setTopics: () => undefined,
       topics: () => known,
     },
+    members: { disks: { counts: () => true, others: 0 }, known: () => [], unanswered: () => [] },
+    joining: { state: 'joined' },
     zoneCopy: { others: 'none' },
     friends: {
       requestCarry: (peer: PeerId) => asked.push(peer),

@@ -8,7 +8,13 @@ const test = suite('topic')
 /** Retention over logs that only count their visits. */
 function retentionOver(logs) {
   const settings = () => ({})
-  return new Retention({ rule: { maxBytes: 1 }, settings, logs: () => logs.values(), clock: handClock() } as never)
+  return new Retention({
+    rule: { maxBytes: 1 },
+    settings,
+    unsent: { guard: (_, rule) => rule },
+    logs: () => logs.values(),
+    clock: handClock(),
+  } as never)
 }
 
 test('a thousand deletions during a pass of retention cause one more pass', async () => {

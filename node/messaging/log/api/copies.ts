@@ -4,6 +4,7 @@ import { limits } from '../../../base/limits.ts'
 import { expecting } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Members } from '../../../cluster/members/members.ts'
+import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { Logs } from '../logs.ts'
 import type { LeaderCall } from '../transport/leader-calls.ts'
 
@@ -24,7 +25,7 @@ export class Copies {
     this.#members = members
     this.#logs = logs
     logs.calls.serve(copiesCall, async (partition, { end, count, timeoutMs }) => {
-      const found = () => partition.copies.filter((copy) => copy.end >= end && logs.isThere(copy.replica)).length
+      const found = () => partition.copies.filter((copy) => copy.end >= end && this.#counts(copy.replica, count)).length
       await logs.waits.until(() => !partition.isLeading || found() >= count, timeoutMs)
       return { count: found() }
     })
@@ -48,7 +49,7 @@ export class Copies {
     const partition = logs.partition(topic)
     if (!partition?.isVoter) return false
     const replicas = new Set([...partition.voters, ...partition.copies.map(({ replica }) => replica)])
-    return [...replicas].filter((replica) => logs.isThere(replica)).length < this.#possible(topic, count)
+    return [...replicas].filter((replica) => this.#counts(replica, 1)).length < this.#possible(topic, count)
   }
 
   /** Like `reach`, but asks for no more copies than the partition can have. Rejects with `NoMajority`. */
@@ -61,6 +62,12 @@ export class Copies {
     const leader = logs.leaderOf(topic)
     if (leader !== undefined && logs.runOf(leader) === undefined) return true
     return (await this.reach(topic, { ...wanted, count }).then(() => true, expecting('ConfirmTimeout'))) === true
+  }
+
+  /** If more copies are wanted than the cluster has disks, other peers make up the number. */
+  #counts(replica: ReplicaId, wanted: number): boolean {
+    const { disks, entries } = this.#members
+    return this.#logs.isThere(replica) && (wanted > entries.count || disks.has(peerOf(replica)))
   }
 
   /** Kafka also caps `min.insync.replicas` at the number of replicas. */

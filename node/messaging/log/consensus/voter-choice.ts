@@ -48,9 +48,9 @@ export class VoterChoice {
     const { hasDisk, members, presence, me, remotes, isThere } = this.#options
     const all = [{ replica: me(), hasDisk }, ...(remotes()?.candidates() ?? [])]
     const staying = all.filter(({ replica }) => members.departureOf(peerOf(replica)) === undefined)
-    // Peers without a disk are candidates only if no peer has a disk.
-    const withDisk = staying.filter(({ hasDisk }) => hasDisk)
-    const candidates = (withDisk.length > 0 ? withDisk : staying)
+    // Peers without a disk are candidates only if no member has a disk, even while all such members are stopping.
+    const candidates = staying
+      .filter(({ hasDisk }) => hasDisk || !members.disks.exist)
       .map(({ replica }) => replica)
       .filter((replica) => members.cardOf(peerOf(replica))?.role === 'peer')
       .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
@@ -67,15 +67,19 @@ export class VoterChoice {
       isThere,
       zoneOf: (voter) => members.zoneOf(peerOf(voter)),
       isGone: (voter) => this.#isGone(voter),
-      // A voter without a disk should be replaced once a peer with a disk is available. An unreachable voter is not
+      // A guest or a voter without a disk should be replaced once a candidate is available. An unreachable voter is not
       // replaced for this reason, because we do not know whether it has a disk.
-      isStopgap: (voter) => withDisk.length > 0 && all.some((each) => each.replica === voter && !each.hasDisk),
+      isStopgap: (voter) => members.cardOf(peerOf(voter)) !== undefined && !this.#mayVote(voter),
       departureOf: (voter) => members.departureOf(peerOf(voter)),
     }
     const usual = chooseVoters(view)
     const desired = (placed && placed.length >= usual.length && this.#placedVoters(view, placed)) || usual
     this.#reachOtherZone(topic, desired.map(peerOf))
     return desired
+  }
+
+  #mayVote(replica: ReplicaId): boolean {
+    return this.#options.members.disks.isEligible(peerOf(replica))
   }
 
   /** Returns the replicas of the placed peers, if all of them are fit to vote and are spread over the zones. */
@@ -105,7 +109,7 @@ export class VoterChoice {
     const needsDisk = replicas > 1 && (secondDisk.isNeeded || (queue !== undefined && members.expectedDisks >= 3))
     if (!needsDisk) return inOtherZones
     const withDisk = (remotes()?.candidates() ?? []).flatMap(({ replica, hasDisk }) => (hasDisk ? replica : []))
-    return withDisk.filter((replica) => inOtherZones?.includes(replica) ?? true)
+    return withDisk.filter((replica) => this.#mayVote(replica) && (inOtherZones?.includes(replica) ?? true))
   }
 
   /** A log that was created with one replica gets three while every confirmation needs a second disk. */
@@ -121,7 +125,7 @@ export class VoterChoice {
     const staying = members.known().filter(({ peer, hasDisk }) => hasDisk && members.departureOf(peer) === undefined)
     if (new Set([own, ...staying.map(({ peer }) => members.zoneOf(peer) ?? own)]).size < 3) return undefined
     const connected = (remotes()?.candidates() ?? []).map(({ replica }) => replica)
-    return connected.filter((replica) => members.zoneOf(peerOf(replica)) !== own)
+    return connected.filter((replica) => this.#mayVote(replica) && members.zoneOf(peerOf(replica)) !== own)
   }
 
   /** Only connected peers are candidates. In a large cluster, this peer may have no connection into some zone. */
@@ -159,12 +163,14 @@ export class VoterChoice {
 
   /**
    * Returns the first voters of a new partition, which are the highest-ranked peers. In a cluster of one or two peers,
-   * and in a log with one partition and one replica, the founder starts alone.
+   * and in a log with one partition and one replica, the founder starts alone if it may vote.
    */
   foundingVoters(topic: TopicName, { replicas, partitions, queue }: LogSettings & Needs): readonly ReplicaId[] {
     const ranked = this.desiredVoters(topic, [], { replicas, queue })
     const isSpread = this.#atLeast(replicas) === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
-    return isSpread ? ranked : [this.#options.me()]
+    if (isSpread) return ranked
+    const me = this.#options.me()
+    return ranked.length > 0 && !this.#mayVote(me) ? ranked.slice(0, 1) : [me]
   }
 
   #isGone(voter: ReplicaId): boolean {

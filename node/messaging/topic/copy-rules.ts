@@ -1,0 +1,123 @@
+/** Applies `confirm-policy.ts` to one topic, with this peer's current view of the cluster. */
+import type { PeerId, TopicName } from '../../base/types.ts'
+import { isRequestTopic, passingKindOf } from '../../base/wire/topic.ts'
+import type { ConfirmOptions, CopyRules } from './confirm.ts'
+import { autoNeed, disksNeeded, needsOtherZone, type Surroundings } from './confirm-policy.ts'
+import type { TopicsOptions } from './topics.ts'
+import type { OtherZones } from './zone-copy.ts'
+
+export interface CopyRulesOptions extends TopicsOptions {
+  mayFindPeer(): boolean
+}
+
+export class TopicCopyRules implements CopyRules, Surroundings {
+  readonly #topic: TopicName
+  readonly #options: CopyRulesOptions
+  /** Heartbeats, acknowledgements and requests confirm no message, so they never wait for a disk that is away. */
+  readonly #hasMessages: boolean
+  /** Requests and replies end with their peers, so they need no disk at all. */
+  readonly #isDurable: boolean
+
+  constructor(topic: TopicName, options: CopyRulesOptions) {
+    this.#topic = topic
+    this.#options = options
+    this.#hasMessages = passingKindOf(topic) === undefined
+    this.#isDurable = !isRequestTopic(topic)
+  }
+
+  counts(peer: PeerId): boolean {
+    return !this.#isDurable || this.#options.members.disks.counts(peer)
+  }
+
+  lackOf(holders: readonly PeerId[], wait: ConfirmOptions): string | undefined {
+    const { members, placement, isMemory } = this.#options
+    const { zoneCopy } = placement
+    if (!holders.some((peer) => zoneCopy.isElsewhere(peer)) && needsOtherZone(this, wait))
+      return 'no peer in another zone has'
+    if (!this.#isDurable) return undefined
+    const disks = holders.filter((peer) => members.disks.has(peer))
+    const needed = disksNeeded(this, wait)
+    if (disks.length >= needed)
+      return isMemory && this.#hasMessages && needed > 1 && zoneCopy.couldSpread(disks)
+        ? 'only one zone has'
+        : undefined
+    if (this.#isUninformed()) return 'this peer is still joining its cluster, and too few members have'
+    if (needed === 1 && !isMemory) return 'the confirmation needs a second disk, but no other peer has'
+    return `only members with a data directory count, and ${disks.length} of ${needed} have`
+  }
+
+  /** Asks more peers to carry the topic, if the wait needs them. Even `confirm: 0` must not leave a record alone. */
+  seek({ confirm, among, mayStayInZone }: ConfirmOptions): void {
+    const { placement, isMemory, members } = this.#options
+    const least = isMemory && this.#isDurable && members.disks.others > 1 ? 2 : 1
+    const isChosen = confirm !== 'auto' && confirm > 0 && among === undefined && !mayStayInZone
+    const count = Math.max(least, confirm === 'auto' ? 1 : confirm)
+    placement.seekCarriers(
+      this.#topic,
+      count,
+      (isChosen && confirm > members.disks.others) || (!this.#isDurable && confirm !== 0) ? 'any' : 'replicas',
+    )
+  }
+
+  autoNeed(): number {
+    return autoNeed(this)
+  }
+
+  get hasOwnDisk(): boolean {
+    return !this.#options.isMemory
+  }
+
+  otherDisks(): number {
+    return this.#options.members.disks.others
+  }
+
+  reachableDisks(): number {
+    let count = 0
+    for (const _ of this.#options.members.disks.reachable()) if (++count === 2) break
+    return count
+  }
+
+  disksMin({ isReplicated }: ConfirmOptions): number {
+    const { members, secondDisk, isStrictQueue } = this.#options
+    if (isReplicated && members.expectedDisks >= 3) return 2
+    if (!this.#hasMessages) return 0
+    return this.#isUninformed() || isStrictQueue(this.#topic) ? 2 : secondDisk.disksMin
+  }
+
+  /** A new peer does not know yet how many disks its cluster has and requires. */
+  #isUninformed(): boolean {
+    const { joining, secondDisk, exchange, isMemory, members } = this.#options
+    if (joining.state !== 'joined' && (joining.state !== 'alone' || secondDisk.isOn)) return true
+    if (!members.disks.exist && secondDisk.isOn && members.unanswered().length > 0) return true
+    return !exchange.wasEverLevel && ((isMemory && members.disks.exist) || exchange.isFetching)
+  }
+
+  mayFindPeer(): boolean {
+    return this.#options.mayFindPeer()
+  }
+
+  hasCarrier(): boolean {
+    return this.#options.placement.carriers(this.#topic).some((peer) => this.#helps(peer))
+  }
+
+  hasCandidate(): boolean {
+    const { sync, presence, friendIds } = this.#options
+    if ([...sync.friends(), ...friendIds()].some((peer) => presence.card(peer) === undefined)) return true
+    for (const { peer, role } of presence.cards()) if (role === 'peer' && this.#helps(peer)) return true
+    return false
+  }
+
+  /** Away from all disks, a record is still safer in the memory of two peers than of one. */
+  #helps(peer: PeerId): boolean {
+    return this.counts(peer) || this.#options.isMemory
+  }
+
+  otherZones(): OtherZones {
+    return this.#options.placement.zoneCopy.others
+  }
+
+  hasCarrierElsewhere(): boolean {
+    const { placement } = this.#options
+    return placement.carriers(this.#topic).some((peer) => placement.zoneCopy.isElsewhere(peer))
+  }
+}
