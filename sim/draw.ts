@@ -5,6 +5,7 @@ import type { FaultEvent } from './fault/kinds.ts'
 import { focusOn } from './focus.ts'
 import type { PeerPlan, Plan, Strain, Wish, WorkloadKind } from './plan.ts'
 import { withRouters } from './routers.ts'
+import { drawMixedPeers, withVisits } from './shape.ts'
 import { drawWorkload } from './workload/draw.ts'
 import { addStrictQueue } from './workload/gateway/draw.ts'
 import { Rng } from './world/random.ts'
@@ -43,11 +44,13 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const drawnPeers = 3 + Math.floor(18 * random.float() ** 2)
   const range = wish.workload?.map((kind) => peerRanges[kind]).find((each) => each !== undefined)
   const starting = range && new Rng(`${seed}/starting`).int(...range)
-  const peers = drawPeers(random, wish.peers ?? starting ?? drawnPeers)
+  const isMixed = wish.shape === 'mixed'
+  if (isMixed && wish.peers !== undefined) throw new RangeError('a mixed shape draws its own number of peers')
+  const peers = isMixed ? drawMixedPeers(seed) : drawPeers(random, wish.peers ?? starting ?? drawnPeers)
   const isFirstDraw = wish.draw === 1
   const { damage = isFirstDraw ? 'any' : 'survivable' } = wish
   // The atlas cannot keep a peer without a disk from losing its data.
-  if (damage === 'survivable') for (const peer of peers) delete peer.ephemeral
+  if (damage === 'survivable' && !isMixed) for (const peer of peers) delete peer.ephemeral
   const safetyMs = (wish.seconds ?? secondsUsual) * 1000
   const quality = {
     delayMs: random.int(1, 40),
@@ -60,7 +63,9 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const warmsUp = !isFirstDraw && !new Rng(`${seed}/warm-up`).chance(coldShare)
   const span = { names, safetyMs, ...(warmsUp && { warmUpMs: Math.min(warmUpMs, safetyMs / 3) }) }
   const cuts =
-    isFirstDraw || !workload.gateways ? [] : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
+    isFirstDraw || isMixed || !workload.gateways
+      ? []
+      : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
   // Quorum and FIFO queues promise a majority only in a cluster of three members.
   if (cuts.length > 0 && peers.filter(({ role }) => role !== 'guest').length < 3)
     for (const peer of peers) delete peer.role
@@ -88,7 +93,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   if (damage === 'survivable') plan.damage = damage
   const journal = isFirstDraw ? undefined : drawJournal(new Rng(`${seed}/journal`))
   if (journal) plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, ...journal } }
-  return wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)
+  const whole = wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)
+  return isMixed ? withVisits(whole, { hasFaults: wish.faults !== 'none' }) : whole
 }
 
 /** Makes half of the runs use the journal, which a peer otherwise does only with many busy logs. */

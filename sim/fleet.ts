@@ -5,6 +5,7 @@ import type { StoredBatch } from './disks/history.ts'
 import { DiskWatcher } from './disks/watcher.ts'
 import { type History, noDisk } from './history.ts'
 import type { Plan } from './plan.ts'
+import { isServer } from './shape.ts'
 import { controlTopicOf } from './workload/group/history.ts'
 import type { CrashKind, SimPeer } from './world/peer.ts'
 import type { World } from './world/world.ts'
@@ -22,7 +23,7 @@ export class Fleet {
   /** The number of the latest attempt to start each peer. The results of older attempts are ignored. */
   readonly #attempts = new Map<string, number>()
 
-  constructor(world: World, history: History, { peers, workload }: Pick<Plan, 'peers' | 'workload'>) {
+  constructor(world: World, history: History, { peers, workload, mixed }: Pick<Plan, 'peers' | 'workload' | 'mixed'>) {
     this.world = world
     this.history = history
     const { amnesic = [], names, kafka, gateways } = workload
@@ -31,11 +32,13 @@ export class Fleet {
       names?.expectsPeers || this.needsMajority ? peers.filter(({ role }) => role !== 'guest').length : 1
     const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
     const batches = new Map<string, StoredBatch>()
-    for (const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } of peers) {
+    const ofServers = mixed && { ...mixed, expectPeers: peers.filter(isServer).length }
+    for (const plan of peers) {
+      const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } = plan
       if (router) world.network.behindRouters.add(name)
       const peer = world.addPeer({
         name,
-        expectPeers,
+        ...(mixed === undefined ? { expectPeers } : isServer(plan) && ofServers),
         amnesic: amnesic.includes(name),
         join: join.map((other) => ({ address: `/memory/${other}` })),
         ...(role === undefined ? {} : { role }),

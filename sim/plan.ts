@@ -293,6 +293,8 @@ export interface Strain {
 export interface Plan {
   seed: number
   peers: PeerPlan[]
+  /** Set if only some peers are servers, whose disks are the ones that count. The servers get `neverAlone`. */
+  mixed?: { neverAlone: boolean }
   quality: LinkQuality
   strain?: Strain
   workload: WorkloadPlan
@@ -321,6 +323,8 @@ export interface Wish {
   /** Default: `survivable`, or `any` with `draw: 1`. */
   damage?: Plan['damage']
   peers?: number
+  /** `mixed` draws 1, 2, 3 or 5 servers, and up to ten guests or peers in memory. It excludes `peers`. */
+  shape?: 'equal' | 'mixed'
   seconds?: number
   faults?: readonly FaultKind[] | 'none'
   /** Fault kinds to leave out. A seed then gives the plan that it gave before those kinds existed. */

@@ -18,6 +18,7 @@ interface SimOptions {
   faults?: string
   workload?: string
   damage?: Plan['damage']
+  shape?: Wish['shape']
   draw?: '1' | '2'
   scenario?: string
   real?: boolean
@@ -63,6 +64,14 @@ export function addSim(program: Command): void {
     )
     .addOption(
       new Option(
+        '--shape <shape>',
+        '`mixed` draws 1, 2, 3 or 5 servers, and up to ten guests or peers in memory that come and go (default: equal)',
+      )
+        .choices(['equal', 'mixed'])
+        .conflicts(['real', 'peers']),
+    )
+    .addOption(
+      new Option(
         '--draw <version>',
         'how a seed becomes a run. 1 gives the faults and workloads from before version 0.3.0 (default: 2)',
       ).choices(['1', '2']),
@@ -71,7 +80,7 @@ export function addSim(program: Command): void {
       new Option(
         '--scenario <file>',
         'run the scenario in this YAML file. The directory sim/scenario in the repository has examples',
-      ).conflicts(['peers', 'seconds', 'faults', 'workload', 'damage', 'draw']),
+      ).conflicts(['peers', 'seconds', 'faults', 'workload', 'damage', 'draw', 'shape']),
     )
     .option(
       '--real',
@@ -171,7 +180,7 @@ async function report(file: string, results: Outcome[], { commit, options, scena
   note(`report on seed ${shown.seed}: ${file}`)
 }
 
-async function wishOf({ peers, seconds, faults, workload, real, damage, draw }: SimOptions): Promise<Wish> {
+async function wishOf({ peers, seconds, faults, workload, real, damage, draw, shape }: SimOptions): Promise<Wish> {
   const { faultKinds, realKinds, workloadKinds } = await import('../../sim/index.ts')
   const kinds: readonly FaultKind[] = real ? realKinds : faultKinds
   // The command line calls this fault `cut` in runs with real processes.
@@ -186,6 +195,7 @@ async function wishOf({ peers, seconds, faults, workload, real, damage, draw }: 
     seconds,
     faults: wanted,
     damage: real ? 'any' : damage,
+    shape,
     draw: draw === '1' ? 1 : 2,
     workload: workload === undefined ? usual.workload : listOf('workload', workload, possible),
   }
@@ -257,9 +267,9 @@ function tellFailure(outcome: Outcome, commit: string, options: SimOptions): voi
 }
 
 function againOf(seed: number, options: SimOptions): string {
-  const { peers, seconds, faults, workload, scenario, real, damage, draw } = options
-  const given = Object.entries({ scenario, peers, seconds, faults, workload, damage, draw }).flatMap(([name, value]) =>
-    value === undefined ? [] : [` --${name} ${shellWord(String(value))}`],
+  const { peers, seconds, faults, workload, scenario, real, damage, draw, shape } = options
+  const given = Object.entries({ scenario, peers, seconds, faults, workload, damage, draw, shape }).flatMap(
+    ([name, value]) => (value === undefined ? [] : [` --${name} ${shellWord(String(value))}`]),
   )
   return `grapevine sim --seed ${seed}${real ? ' --real' : ''}${given.join('')}`
 }

@@ -2,8 +2,9 @@
 
 import type { GroupPlan } from '../plan.ts'
 import { groupOf, recordOf } from '../workload/group/history.ts'
-import { type Evidence, isPause } from './judge.ts'
+import type { Evidence } from './judge.ts'
 import type { Finding } from './queue-delivery.ts'
+import { isPause } from './trouble.ts'
 
 export function deadTooEarly({ history }: Evidence, group: GroupPlan): Finding[] {
   const { maxReceives, quorum, consumers } = group

@@ -4,8 +4,10 @@
  */
 import { markOf } from '../disks/history.ts'
 import type { Publication } from '../history.ts'
+import { isServer } from '../shape.ts'
 import { type Coverage, tally } from './coverage.ts'
 import type { Recorded, Violation } from './judge.ts'
+import { fewestFriends, lagMs, verdictOf } from './server-disks.ts'
 
 export interface Confirmation {
   /** Names the message in a violation. */
@@ -17,17 +19,24 @@ export interface Confirmation {
   readonly disks?: number
   /** Set if the client has chosen a number. By default, a second disk is needed unless the peer is alone. */
   readonly isExact?: boolean
+  /** That number. It is 0 if the publish has timed out. */
+  readonly asked?: number
 }
-
-/** The time for which a peer can act on having no friends, after it has found one. */
-const lagMs = 100
 
 export function confirmationOf({ id, topic, at, outcome, confirm = 0 }: Publication): Confirmation | undefined {
   if (outcome === undefined || outcome.type === 'failed') return undefined
   const asked = outcome.type === 'confirmed' ? confirm : 0
   const disks = 1 + Math.max(outcome.copies, asked === 'auto' ? 0 : asked)
   const mark = markOf(outcome.feed, outcome.seq)
-  return { name: `record ${id} of ${topic}`, mark, at, confirmedAt: outcome.at, disks, isExact: asked !== 'auto' }
+  return {
+    name: `record ${id} of ${topic}`,
+    mark,
+    at,
+    confirmedAt: outcome.at,
+    disks,
+    isExact: asked !== 'auto',
+    ...(asked !== 'auto' && { asked }),
+  }
 }
 
 export function earlyConfirmations(evidence: Recorded, all: readonly Confirmation[]): Violation[] {
@@ -45,6 +54,10 @@ export function copiesCoverage(evidence: Recorded, noun: string, all: readonly C
   const { disks } = evidence.history
   return tally('G1', `${noun} are replicated when confirmed`, all, (each) => {
     if (!disks.isWatched) return 'real disks are not inspected'
+    if (isMixed(evidence)) {
+      const verdict = verdictOf(evidence, each)
+      return verdict === 'kept' || verdict === 'early' ? undefined : verdict
+    }
     const isLone = !each.isExact && disks.syncedBy(each.mark, each.confirmedAt).length === 1
     return isLone && !isEarly(evidence, each) ? 'confirmed by a lone peer' : undefined
   })
@@ -58,29 +71,26 @@ export function excuseOfLoss(evidence: Recorded, confirmation: Confirmation): st
 
 /** Returns the reason why a stored message may be lost. A dishonest peer may confirm a copy and never serve it. */
 export function lossOf({ plan, history }: Recorded, mark: string): string | undefined {
-  if (plan.damage === 'survivable') return undefined
+  if (plan.damage === 'survivable') {
+    if (plan.mixed === undefined) return undefined
+    const isInMemory = (name: string) => plan.peers.some((peer) => peer.name === name && peer.ephemeral)
+    const isVolatile = history.disks.syncedBy(mark, history.now).every(({ peer }) => isInMemory(peer))
+    return isVolatile && history.disks.lossOf(mark, isInMemory) ? 'only peers in memory had it' : undefined
+  }
   const { hostile, amnesic = [] } = plan.workload
   return history.disks.lossOf(mark, (peer) => !hostile.includes(peer) && !amnesic.includes(peer))
 }
 
-function isEarly(evidence: Recorded, { mark, at, confirmedAt, disks = 1, isExact }: Confirmation): boolean {
+function isMixed({ plan }: Recorded): boolean {
+  return plan.peers.some(isServer) && !plan.peers.every(isServer)
+}
+
+function isEarly(evidence: Recorded, confirmation: Confirmation): boolean {
+  if (isMixed(evidence)) return verdictOf(evidence, confirmation) === 'early'
+  const { mark, at, confirmedAt, disks = 1, isExact } = confirmation
   const copies = evidence.history.disks.syncedBy(mark, confirmedAt)
   if (copies.length < disks) return true
   if (isExact || copies.length > 1) return false
-  return !copies.some(({ peer }) => wasAlone(evidence, peer, at - lagMs, confirmedAt))
-}
-
-/** Whether the peer had no friends other than guests at some moment of the period. */
-function wasAlone({ plan, history }: Recorded, peer: string, from: number, to: number): boolean {
-  const startedAt =
-    history.peerNotes.findLast((note) => note.peer === peer && note.what === 'started' && note.at <= to)?.at ?? 0
-  const friends = new Set<string>()
-  for (const { peer: by, at, event } of history.reported) {
-    if (by !== peer || at < startedAt || at > to) continue
-    if (at >= from && friends.size === 0) return true
-    if (event.type === 'friend-left') friends.delete(event.peer)
-    if (event.type !== 'friend-joined') continue
-    if (plan.peers.find(({ name }) => name === history.names.get(event.peer))?.role !== 'guest') friends.add(event.peer)
-  }
-  return friends.size === 0
+  const members = evidence.plan.peers.flatMap(({ name, role }) => (role === 'guest' ? [] : name))
+  return !copies.some(({ peer }) => fewestFriends(evidence, peer, members, { from: at - lagMs, to: confirmedAt }) === 0)
 }

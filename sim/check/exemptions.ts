@@ -10,7 +10,8 @@ import { hits } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
 import { controlTopicOf, groupOf } from '../workload/group/history.ts'
 import { deletionsOf } from './deletions.ts'
-import { type Evidence, isHonest, isPause, relayStopsOf } from './judge.ts'
+import { type Evidence, isHonest } from './judge.ts'
+import { isPause, relayStopsOf } from './trouble.ts'
 
 interface Window {
   from: number

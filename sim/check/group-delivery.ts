@@ -6,8 +6,9 @@ import { type GroupDelivery, groupOf, isAcked, recordOf } from '../workload/grou
 import { type Coverage, tally } from './coverage.ts'
 import { deadTooEarly } from './dead-letter.ts'
 import { Exemptions } from './exemptions.ts'
-import { type Evidence, isHonest, pausesOf, some, type Violation } from './judge.ts'
+import { type Evidence, isHonest, some, type Violation } from './judge.ts'
 import { type Finding, findingsInQueue } from './queue-delivery.ts'
+import { pausesOf } from './trouble.ts'
 
 /** The tolerances for clock drift and for rounding to milliseconds. */
 const driftShare = 0.01

@@ -5,12 +5,12 @@
 
 import type { Entry } from '../../node/cluster/registry/entry.ts'
 import { limits, type PeerId, type TopicStatus } from '../../node/index.ts'
-import { type FaultEvent, flagsOf } from '../fault/kinds.ts'
-import type { FaultNote, History, Publication, Reading } from '../history.ts'
+import type { History, Publication, Reading } from '../history.ts'
 import type { Plan } from '../plan.ts'
 import type { Coverage } from './coverage.ts'
 import { isDeleted } from './deletions.ts'
 import { confirmationOf, excuseOfLoss } from './durability.ts'
+import { pausesOf } from './trouble.ts'
 
 /**
  * The guarantee that a violation breaks. Besides G1 to G9, there are these:
@@ -133,30 +133,6 @@ export function pausedMs({ history }: Evidence, peer: string, from: number, to: 
     (sum, { at, endedAt = to }) => sum + Math.max(0, Math.min(to, endedAt) - Math.max(from, at)),
     0,
   )
-}
-
-export function pausesOf({ faults }: History, peer: string): FaultNote[] {
-  return faults.filter(({ event }) => isPause(event) && event.peer === peer)
-}
-
-/** Returns the periods in which a possible relay was down or paused. Relayed links fail in those periods. */
-export function relayStopsOf({ plan, history }: Evidence): { peer: string; from: number; to: number }[] {
-  if (!plan.peers.some(({ router }) => router)) return []
-  const never = Number.POSITIVE_INFINITY
-  return plan.peers.flatMap(({ name: peer, router }) => {
-    if (router) return []
-    const notes = history.peerNotes.filter((note) => note.peer === peer)
-    const startAfter = (from: number) => notes.find(({ what, at }) => what === 'started' && at >= from)?.at ?? never
-    const stops = notes.filter(({ what }) => what === 'killed' || what === 'power')
-    return [
-      ...stops.map(({ at }) => ({ peer, from: at, to: startAfter(at) })),
-      ...pausesOf(history, peer).map(({ at, endedAt = never }) => ({ peer, from: at, to: endedAt })),
-    ]
-  })
-}
-
-export function isPause(event: FaultEvent): event is Extract<FaultEvent, { peer: string }> {
-  return flagsOf(event).disturbs === 'process' && 'peer' in event
 }
 
 export function present({ plan, history }: Evidence): Reading[] {

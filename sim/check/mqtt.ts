@@ -11,7 +11,8 @@ import { calmFrom } from '../workload/kafka/client.ts'
 import type { MqttClientNotes, MqttMessage } from '../workload/mqtt/history.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { type Confirmation, copiesCoverage, earlyConfirmations, excuseOfLoss } from './durability.ts'
-import { type Evidence, type Judge, relayStopsOf, some, type Violation } from './judge.ts'
+import { type Evidence, type Judge, some, type Violation } from './judge.ts'
+import { relayStopsOf } from './trouble.ts'
 
 /** The time that peers need to find each other after their first start. */
 const startMs = 3_000

@@ -10,7 +10,8 @@ import { failureOf } from '../workload/request/responder.ts'
 import { clockSpread } from './clocks.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { Exemptions } from './exemptions.ts'
-import { type Evidence, isHonest, type Judge, pausedMs, pausesOf, some, type Violation } from './judge.ts'
+import { type Evidence, isHonest, type Judge, pausedMs, some, type Violation } from './judge.ts'
+import { pausesOf } from './trouble.ts'
 
 const leaseMs = 5_000
 /** The time for all peers to learn of a new responder (a guess). */

@@ -11,9 +11,10 @@ type Records = NonNullable<ReturnType<typeof openBatch>>
 export function noteBatch(history: History, batch: Batch): StoredBatch {
   const {
     feed,
+    author,
     fields: { topic, seq },
   } = batch.head
-  const stored: StoredBatch = { topic, feed, seq, term: 0, copies: [] }
+  const stored: StoredBatch = { topic, feed, author, seq, term: 0, copies: [] }
   const records = topic.startsWith('$groups.') ? undefined : openBatch(batch)
   if (records === undefined) return stored
   if (topic.startsWith('$logs.')) return noteInLog(history, stored, records)

@@ -1,10 +1,14 @@
 /** Which disks held each batch, and when. `watcher.ts` reads this from the simulated disks, and asks no peer. */
 
+import type { PeerId } from '../../node/index.ts'
+
 export const never = Number.POSITIVE_INFINITY
 
 export interface StoredBatch {
   readonly topic: string
   readonly feed: string
+  /** The id of the peer that signed the batch. */
+  readonly author: PeerId
   readonly seq: number
   /** The term in which a log's leader wrote the batch. 0 outside logs. */
   readonly term: number

@@ -11,6 +11,7 @@ import { type Order, queueOf, type WorkHistory } from './history.ts'
 
 const regions = ['eu', 'us', 'asia', 'none']
 const lateOrders = 12
+const mixedWorkers = 2
 
 export class Application {
   readonly name: string
@@ -31,6 +32,27 @@ export class Application {
 
   get now(): number {
     return this.#stage.history.now
+  }
+
+  /** In a mixed cluster, only some peers consume, because the work of a queue grows with the square of their number. */
+  get isWorker(): boolean {
+    const { mixed, seed, peers } = this.#plan
+    const workers = mixed === undefined ? peers : new Rng(`${seed}/workers`).sample(peers, mixedWorkers)
+    return workers.some(({ name }) => name === this.name)
+  }
+
+  /** The peers of a mixed cluster together send as much as its workers would alone. */
+  get #slowdown(): number {
+    const { mixed, peers } = this.#plan
+    return mixed === undefined ? 1 : peers.length / mixedWorkers
+  }
+
+  /** Starts the work again and again, until the faults end. */
+  async repeat(work: () => Promise<unknown>): Promise<void> {
+    while (this.now < this.#plan.safetyMs) {
+      background(work())
+      await this.sleep(this.random.pick([1, 200, 1_500]) * this.#slowdown)
+    }
   }
 
   sleep(ms: number): Promise<void> {
@@ -55,12 +77,11 @@ export class Application {
   async sendOrders(groupOf: (isLate: boolean) => string | undefined): Promise<void> {
     const { safetyMs } = this.#plan
     if (this.history.finished.has(this.name)) return
-    while (this.now < safetyMs) {
-      background(this.#send(groupOf(false), false))
-      await this.sleep(this.random.pick([1, 200, 1_500]))
-    }
+    await this.repeat(() => this.#send(groupOf(false), false))
     await this.sleep(safetyMs + calmAfterMs - this.now)
-    await Promise.all(Array.from({ length: lateOrders }, () => this.#send(groupOf(true), true)))
+    await Promise.all(
+      Array.from({ length: Math.ceil(lateOrders / this.#slowdown) }, () => this.#send(groupOf(true), true)),
+    )
     this.history.finished.add(this.name)
   }
 

@@ -10,6 +10,10 @@ const outputs = ['left', 'right']
 export function runCommits(app: Application): void {
   const { random, history } = app
   background(app.sendOrders(() => undefined))
+  if (!app.isWorker) {
+    background(app.repeat(() => commit(app, outputs, undefined)))
+    return
+  }
   background(
     app.consume('orders', { concurrency: random.pick([1, 5, 50]) }, async (record) => {
       await app.sleep(random.int(1, 50))
