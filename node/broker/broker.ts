@@ -212,6 +212,8 @@ export class Broker {
     )
     await producer.stored()
     if (failures.length === 0) return
+    const { refusal } = this.#parts.joining
+    if (refusal !== undefined) throw refusal
     if (failures.every(Boolean)) {
       const { name } = publication.subject
       const sentence = `the subscribers of ${name} have no space left: publish again when they have caught up`

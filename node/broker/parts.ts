@@ -2,6 +2,7 @@
 
 import type { PeerEvents } from '../base/peer-events.ts'
 import type { Clock, Random } from '../base/ports.ts'
+import type { Joining } from '../cluster/members/joining.ts'
 import type { SecondDisk } from '../cluster/members/second-disk.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import type { Commits } from '../messaging/commit/commits.ts'
@@ -27,6 +28,7 @@ import type { MeshUsers } from './users.ts'
 
 export interface BrokerParts {
   readonly pressure: Pressure
+  readonly joining: Pick<Joining, 'refusal'>
   readonly secondDisk: Pick<SecondDisk, 'isMissing'>
   readonly clock: Clock
   readonly random: Random

@@ -299,6 +299,7 @@ export interface Peer extends AsyncDisposable {
    * - Gives consumers up to 5 seconds to finish their current records.
    * - Stops accepting publishes, and waits for pending confirmations and acknowledgements.
    * - Hands its roles as leader and voter of logs over to other peers.
+   * - Waits until another replica has the records that only this peer holds, or emits `not-handed-over`.
    *
    * Resolves after `timeoutMs` at the latest. Publishes that are still unconfirmed then reject with `PeerClosed`,
    * although their records can still be replicated. Rejects with `InvalidOption`.

@@ -8,9 +8,9 @@ export interface PublishOptions {
   key?: string
   headers?: Headers
   /**
-   * How many *other* peers must have the record on disk before `publish` resolves. `auto` (default) requires one other
-   * peer if a peer that can store the topic is reachable, and no other peer if this peer is alone. With `neverAlone` or
-   * three zones, a peer that is cut off waits instead.
+   * How many *other* peers must have the record on disk before `publish` resolves. `auto` (default) requires two
+   * disks, including this peer's, or as many as it can reach. With `neverAlone` or three zones, a peer that is cut off
+   * waits instead.
    */
   confirm?: number | 'auto'
   /**
@@ -28,7 +28,10 @@ export interface Receipt {
   feed: FeedId
   seq: number
   index: number
-  /** The number of other peers that had the record on disk when `publish` resolved. */
+  /**
+   * The number of other members that had the record on disk when `publish` resolved. Peers in memory count only in a
+   * cluster without disks, or with fewer disks than `confirm` asks for.
+   */
   copies: number
 }
 

@@ -16,6 +16,7 @@ import type { TopicName } from '../../base/types.ts'
 import { checkTexts } from '../../base/validate.ts'
 import { recordSize } from '../../base/wire/body.ts'
 import { commitsTopic } from '../../base/wire/topic.ts'
+import type { Joining } from '../../cluster/members/joining.ts'
 import { Effects, type EffectsOptions } from './effects.ts'
 import { Finisher, type FinisherOptions } from './finisher.ts'
 import {
@@ -44,6 +45,7 @@ export interface CommitAck {
 export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'effects' | 'isApplying' | 'onFinished'> {
   random: Random
   isMemory: boolean
+  joining: Pick<Joining, 'refusal'>
   /** Whether a message for this queue counts as confirmed only on two disks. */
   needsCopy(queue: TopicName): boolean
 }
@@ -99,6 +101,8 @@ export class Commits {
    * have happened. After any other error, such as `TransactionAborted` or `RecordTooLarge`, nothing has happened.
    */
   async commit(writes: readonly Write[], acks: readonly CommitAck[]): Promise<void> {
+    const { joining } = this.#options
+    if (joining.refusal !== undefined) throw joining.refusal
     for (const write of writes) {
       checkTexts(write)
       recordSize(write)
@@ -110,7 +114,8 @@ export class Commits {
     const receipts = acks.flatMap(({ receipt }) => receipt ?? [])
     const direct = this.#applyDirectly(writes, acks, receipts)
     await (direct ?? this.#applyThroughJournal(writes, acks, receipts)).catch((cause) => {
-      const sentence = 'the commit was not confirmed: either all or none of the transaction takes effect'
+      const why = joining.refusal === undefined ? '' : ` (${joining.refusal.message})`
+      const sentence = `the commit was not confirmed${why}: either all or none of the transaction takes effect`
       throw new GrapevineError('CommitUnknown', sentence, { id: '' }, cause)
     })
   }
