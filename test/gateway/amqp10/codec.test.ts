@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import rhea from 'rhea'
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
 import { composite, type Fields, fieldsIn, type Name } from '../../../node/gateway/amqp10/composites.ts'
 import { Decoder } from '../../../node/gateway/amqp10/decode.ts'
 import { bytesOf } from '../../../node/gateway/amqp10/encode.ts'
@@ -195,6 +196,10 @@ test(
   async ({ use }) => {
     const peer = await peerOf(use)
     const { listener } = use(await openAmqp({ peer }))
+    // These clients never close their side after `close`.
+    const { clientCloseMs } = limits
+    use(() => Object.assign(limits, { clientCloseMs }))
+    Object.assign(limits, { clientCloseMs: 0 })
     const draw = random(1)
     const conditions = new Set<string | undefined>()
     for (let round = 0; round < 300 * rounds; round++) {
