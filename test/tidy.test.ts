@@ -209,8 +209,8 @@ test('protocols reach the core through its contract', () => {
 })
 
 test('protocols ask a guard for permissions', () => {
-  // `jms/names.ts` builds a user, and the topics of SNS are checked by their scope too.
-  const paths = sources.filter((path) => /^node\/gateway\/(?!jms\/names|sns\/)/.test(path))
+  // `jms/names.ts` builds a user.
+  const paths = sources.filter((path) => /^node\/gateway\/(?!jms\/names)/.test(path))
   none(search(paths, [[/\b(user|account)\??\.may\(/, 'a scope, or the Guard of node/broker/guard.ts']]))
 })
 

@@ -5,6 +5,8 @@
 import type * as Yaml from 'yaml'
 import { limits } from '../limits.ts'
 
+type Library = Omit<typeof Yaml, 'default'>
+
 export interface YamlOptions {
   /** Whether `<<` merges maps. */
   merge?: boolean
@@ -18,7 +20,7 @@ export interface YamlFile {
 }
 
 /** The caller passes the library, because loading it is slow. Throws the error of `refusal`. */
-export function parseYaml(yaml: typeof Yaml, text: string, { merge, refusal }: YamlOptions): YamlFile {
+export function parseYaml(yaml: Library, text: string, { merge, refusal }: YamlOptions): YamlFile {
   const lineCounter = new yaml.LineCounter()
   // The library takes quadratic time to compare keys and to resolve aliases, so `Expansion` does both.
   const options = { lineCounter, uniqueKeys: false, prettyErrors: false, logLevel: 'error' } as const
@@ -46,13 +48,13 @@ interface Expanded {
 
 /** Replaces aliases, and measures the result without making the copies. */
 class Expansion {
-  readonly #yaml: typeof Yaml
+  readonly #yaml: Library
   readonly #refusal: (node: unknown, why: string) => Error
   readonly #anchors = new Map<string, Expanded>()
   readonly #open = new Set<Expanded>()
   #addedBytes = 0
 
-  constructor(yaml: typeof Yaml, refusal: (node: unknown, why: string) => Error) {
+  constructor(yaml: Library, refusal: (node: unknown, why: string) => Error) {
     this.#yaml = yaml
     this.#refusal = refusal
   }

@@ -81,7 +81,12 @@ export class ApiLogins {
       const { broker, logins } = this.#users
       const { accounts } = broker.users
       if (accounts.find(credentials.name) === undefined) await accounts.ready()
-      const account = (await logins.logIn(credentials, address)) && accounts.find(credentials.name)
+      // A refusal logs the name, and `curl -u TOKEN:` sends the token as the name.
+      const isToken =
+        accounts.find(credentials.name) === undefined && isEqualInConstantTime(credentials.name, this.#token)
+      const account =
+        (await logins.logIn(isToken ? { name: '', password: '' } : credentials, address)) &&
+        accounts.find(credentials.name)
       return account && new Caller({ account, broker })
     })
     if (caller !== undefined) return caller

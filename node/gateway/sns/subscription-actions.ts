@@ -5,6 +5,7 @@ import type { TopicName } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isNoQueue } from '../sqs/error.ts'
 import { isFifoName, queueInArn } from '../sqs/name.ts'
+import { may } from '../sqs/rights.ts'
 import { agrees, checkedForSubscription, subscriptionDefaults } from './attributes.ts'
 import type { Call } from './call.ts'
 import { inAttributes, invalid, SnsError } from './error.ts'
@@ -55,7 +56,7 @@ async function checkQueue({ user, queues }: Call, topic: Topic, queue: string): 
   if (queue === '') throw invalid('SQS endpoint ARN')
   if (namespaceOf(queue) !== topic.namespace)
     throw invalid('Endpoint Reason: The queue and the topic must be in the same account')
-  if (!user.may('write', topic.namespace, nameOf(queue)))
+  if (!may(user, 'write', queue))
     throw new SnsError('AuthorizationError', `User: ${user.name} needs the permission write on queue ${nameOf(queue)}.`)
   if (isFifoName(queue) && !topic.isFifo)
     throw invalid('Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics')

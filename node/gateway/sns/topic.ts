@@ -8,6 +8,7 @@ import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import type { ExchangeDescription, Exchanges } from '../../broker/exchanges.ts'
+import { Guard } from '../../broker/guard.ts'
 import type { Right } from '../../broker/permissions.ts'
 import { accountOf, isFifoName, namespaceFor } from '../sqs/name.ts'
 import type { Call } from './call.ts'
@@ -53,7 +54,7 @@ export class Topic {
   /** Throws `AuthorizationError` unless the user has the permission on the topic. */
   require(right: Right): void {
     const { user } = this.#call
-    if (user.may(right, this.namespace, this.exchange)) return
+    if (new Guard(user, this.namespace).may(right, this.exchange)) return
     const sentence = `User: ${user.name} is not authorized to perform this action on resource: ${this.arn}. It needs the permission ${right}.`
     throw new SnsError('AuthorizationError', sentence)
   }

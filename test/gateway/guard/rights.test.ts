@@ -1,4 +1,5 @@
 import * as assert from 'uvu/assert'
+import { unpackHeaders } from '../../../node/base/wire/pack.ts'
 import { Access } from '../../../node/gateway/access.ts'
 import { brokerOf } from '../../../node/gateway/contract.ts'
 import { connectPeer, limits, startGateway } from '../../../node/index.ts'
@@ -98,6 +99,18 @@ test("a user's messages lose the headers that the peer trusts, on every way into
     assert.not.match(JSON.stringify(headers), 'forged')
     assert.is(headers.kept, 'yes')
   }
+})
+
+test("packed headers cannot hide one of Grapevine's own", () => {
+  // The packed form of `grapevine-for: x` and `a: b`.
+  assert.equal(unpackHeaders({ 'grapevine-headers': 'TpSo878tjk6e0G9lW;;FB\\ZMIAsClbCfCT*W1ILj(CC1)' }), { a: 'b' })
+})
+
+test('a token that is sent as the name of a user is not logged', async ({ use }) => {
+  const { peer, post, gateway } = await start(use, {})
+  const events = eventsOf(peer)
+  assert.is((await post(gateway.token, 'link')).status, 401)
+  assert.is((await until(() => events.find(({ type }) => type === 'login-refused'))).user, '')
 })
 
 test('a move task neither writes to nor reads from a queue that a forged dead letter names', async ({ use }) => {

@@ -3,6 +3,7 @@ import { connect } from 'amqplib'
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { likePatternOf } from '../../../node/base/message/selector/like.ts'
+import { parseSelector } from '../../../node/base/message/selector/selector.ts'
 import { NamePattern } from '../../../node/base/wire/name-pattern.ts'
 import { Work } from '../../../node/base/wire/work.ts'
 import { suite } from '../../helper/suite.ts'
@@ -103,6 +104,12 @@ test('a pattern spends its budget over all the names of a list', () => {
   const [pattern, work] = [new NamePattern('(.?){200}x'), new Work(10_000, () => new Error('too complex'))]
   assert.ok(pattern.matches('x', work))
   assert.throws(() => times(100, (at) => pattern.matches(`${at}x`, work)), /too complex/)
+})
+
+test('a selector gives up on a stored message only if many conditions each search a huge property', () => {
+  const matches = (count, length) =>
+    parseSelector(`${"a LIKE '%a_b%' OR ".repeat(count)}TRUE`).matches({ headers: { a: 'a'.repeat(length) }, time: 0 })
+  assert.equal([matches(600, 1_000), matches(20, 60_000), matches(600, 60_000)], [true, true, false])
 })
 
 test('LIKE finds a long segment where a regular expression finds it', () => {

@@ -14,7 +14,7 @@ export interface Selectable {
   readonly time: number
   /** The id of the message's record, if the message is stored. */
   readonly id?: string | undefined
-  /** Set while the message can still be refused. */
+  /** Counts the steps of the match. */
   readonly work?: Work | undefined
 }
 
