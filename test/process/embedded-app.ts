@@ -1,6 +1,7 @@
 /** An application with an embedded peer in memory. It sends until it is killed, and prints each confirmed message. */
-import { createPeer } from '../../node/index.ts'
+import { packaged } from '../helper/package.ts'
 
+const { createPeer } = await import(packaged('node/index'))
 const [name, mesh, ...join] = process.argv.slice(2)
 const peer = await createPeer({ join, mesh, discover: false })
 const sends = {

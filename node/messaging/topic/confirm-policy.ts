@@ -14,7 +14,7 @@ export interface Surroundings {
   readonly hasOwnDisk: boolean
   /** The number of other members with a disk, running or not. */
   otherDisks(): number
-  /** How many of those members can be reached, counted up to two. */
+  /** How many of those members can be reached. The count may stop at two. */
   reachableDisks(): number
   /** The number of disks, including this peer's, without which the record is never confirmed. */
   disksMin(wait: ConfirmOptions): number

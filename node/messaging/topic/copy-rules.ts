@@ -72,9 +72,12 @@ export class TopicCopyRules implements CopyRules, Surroundings {
   }
 
   reachableDisks(): number {
+    const { members, friendIds } = this.#options
     let count = 0
-    for (const _ of this.#options.members.disks.reachable()) if (++count === 2) break
-    return count
+    for (const _ of members.disks.reachable()) if (++count === 2) return count
+    if (count === members.disks.others) return count
+    // A friend that was taken for dead is connected again before its next card arrives.
+    return count + friendIds().filter((peer) => members.cardOf(peer) === undefined && members.disks.has(peer)).length
   }
 
   disksMin({ isReplicated }: ConfirmOptions): number {

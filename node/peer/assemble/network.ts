@@ -94,7 +94,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
 
   const { rule, since } = await advertiseRetention(options.retention, {
     state: store.state,
-    role: options.role,
+    role: options.temporary ? 'guest' : 'peer',
     memoryBytes: ports.disk.bytesMax,
     now: clock.now(),
   })

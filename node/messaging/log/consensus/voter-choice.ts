@@ -103,11 +103,12 @@ export class VoterChoice {
    * voter may commit alone.
    */
   witnesses({ replicas: asked, queue }: Needs): readonly ReplicaId[] | undefined {
-    const { members, remotes, secondDisk } = this.#options
+    const { members, me, remotes, secondDisk } = this.#options
     const replicas = this.#atLeast(asked)
     const inOtherZones = this.#inOtherZones(replicas)
     const needsDisk = replicas > 1 && (secondDisk.isNeeded || (queue !== undefined && members.expectedDisks >= 3))
-    if (!needsDisk) return inOtherZones
+    const isStopgap = members.disks.exist && !this.#mayVote(me())
+    if (!needsDisk && !isStopgap) return inOtherZones
     const withDisk = (remotes()?.candidates() ?? []).flatMap(({ replica, hasDisk }) => (hasDisk ? replica : []))
     return withDisk.filter((replica) => this.#mayVote(replica) && (inOtherZones?.includes(replica) ?? true))
   }
