@@ -1,21 +1,20 @@
 import * as assert from 'uvu/assert'
-import { shares, suite } from '../../helper/suite.ts'
+import { suite } from '../../helper/suite.ts'
 import { explore, mistakes, scenarios } from './model.ts'
 
 const test = suite('claim')
 const limits = { deadlineMs: 120_000 }
 
-for (const [part, share] of shares(test, Object.entries(scenarios), 1))
-  for (const [name, scenario] of share)
-    part(
-      `no run of the model has two winners: ${name}`,
-      () => {
-        const { broken, ends } = explore(scenario)
-        assert.is(broken, undefined)
-        assert.ok(ends > 0, 'some run has a winner')
-      },
-      limits,
-    )
+for (const [name, scenario] of Object.entries(scenarios))
+  test(
+    `no run of the model has two winners: ${name}`,
+    () => {
+      const { broken, ends } = explore(scenario)
+      assert.is(broken, undefined)
+      assert.ok(ends > 0, 'some run has a winner')
+    },
+    limits,
+  )
 
 for (const [mistake, scenario] of Object.entries(mistakes))
   test(
