@@ -1,4 +1,4 @@
-/** A selector that exceeds a limit on its text is refused with `InvalidSelector`. */
+/** A selector that exceeds one of these limits is refused with `InvalidSelector`. */
 export const selectorLimits = {
   /** The length of a selector. Programs generate lists of a few thousand ids. Also limits text joined with `+`. */
   selectorCharsMax: 65_536,
@@ -9,9 +9,4 @@ export const selectorLimits = {
    * to match is at most this number times the length of the property. Guess.
    */
   selectorSearchedCharsMax: 2_048,
-  /**
-   * The steps for matching one stored message, which can no longer be refused. A step reads 32 characters of a
-   * property. The limit allows 25 searches in the largest property. A message that needs more does not match.
-   */
-  selectorStepsMax: 262_144,
 } as const

@@ -106,10 +106,10 @@ test('a pattern spends its budget over all the names of a list', () => {
   assert.throws(() => times(100, (at) => pattern.matches(`${at}x`, work)), /too complex/)
 })
 
-test('a selector gives up on a stored message only if many conditions each search a huge property', () => {
+test('a selector never skips a stored message that matches, even if many conditions each search a huge property', () => {
   const matches = (count, length) =>
     parseSelector(`${"a LIKE '%a_b%' OR ".repeat(count)}TRUE`).matches({ headers: { a: 'a'.repeat(length) }, time: 0 })
-  assert.equal([matches(600, 1_000), matches(20, 60_000), matches(600, 60_000)], [true, true, false])
+  assert.equal([matches(600, 1_000), matches(20, 60_000), matches(600, 60_000)], [true, true, true])
 })
 
 test('LIKE finds a long segment where a regular expression finds it', () => {

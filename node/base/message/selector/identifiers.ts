@@ -14,7 +14,7 @@ export interface Selectable {
   readonly time: number
   /** The id of the message's record, if the message is stored. */
   readonly id?: string | undefined
-  /** Counts the steps of the match. */
+  /** Set while the message can still be refused. */
   readonly work?: Work | undefined
 }
 

@@ -1,9 +1,6 @@
 /**
  * Selectors are SQL92 conditions on the properties of a message, as JMS defines them. See docs/reference/selectors.md.
  */
-
-import { limits } from '../../limits.ts'
-import { Work } from '../../wire/work.ts'
 import { matcherOf } from './compile.ts'
 import { readerOf, type Selectable } from './identifiers.ts'
 import { converted } from './operators.ts'
@@ -38,22 +35,14 @@ export function parseSelector(text: string): Selector {
     equality: equalityIn(expression, convertsStrings),
     matches(message) {
       try {
-        return matcher(message.work !== undefined || text.length <= cheapChars ? message : withWork(message))
+        return matcher(message)
       } catch {
         message.work?.spend(0)
-        // An operator did not apply to the values of this message, as in `name * 2` with a string, or the
-        // message has used up its own steps.
+        // An operator did not apply to the values of this message, as in `name * 2` with a string.
         return false
       }
     },
   }
-}
-
-/** A selector of this length cannot use up its steps, so it is spared the counting. */
-const cheapChars = 256
-
-function withWork({ headers, time, id }: Selectable): Selectable {
-  return { headers, time, id, work: new Work(limits.selectorStepsMax, () => new RangeError('too many steps')) }
 }
 
 /** Returns the string that `name` stands for. A message matches an `Equality` exactly if this equals its `text`. */
