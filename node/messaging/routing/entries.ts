@@ -141,7 +141,7 @@ function problemOfBinding(path: string, value: string): string | undefined {
  * Whether a binding outlives its queue, as an SNS subscription does. Such a binding matches no message, so it cannot
  * create the queue again. The mark is in the label, which earlier releases and exported definitions preserve.
  */
-function isLasting({ label, match, headers = {} }: TypedBindOptions = {}): boolean {
+export function isLasting({ label, match, headers = {} }: TypedBindOptions = {}): boolean {
   return label?.startsWith('{"lasting":true,') === true && match === 'any' && Object.keys(headers).length === 0
 }
 

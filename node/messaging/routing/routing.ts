@@ -48,6 +48,7 @@ import {
   exchangeEntries,
   existenceIn,
   goneExchangeEntries,
+  isLasting,
   type PeerDestination,
   printOf,
 } from './entries.ts'
@@ -287,17 +288,21 @@ export class Routing {
 
   async exchanges(): Promise<ExchangeSummary[]> {
     await this.#meet()
+    const hasDestination = (binding: Binding) =>
+      binding.to !== 'queue' || !isLasting(binding) || this.#options.rules().catalog.has(binding.name)
     return [...this.#table.exchanges()]
       .map(([name, settings, bindings]) => ({
         name,
         ...settings,
         // Temporary queues that share a binding are shown as one queue, whose name is the id of their peer.
-        bindings: [...bindings].map(({ entry: _, source: __, time: ___, to, name, label, ...binding }) => ({
-          to: to === 'peer' ? 'queue' : to,
-          name: name as TopicName,
-          ...binding,
-          ...(label && { label }),
-        })),
+        bindings: [...bindings]
+          .filter(hasDestination)
+          .map(({ entry: _, source: __, time: ___, to, name, label, ...binding }) => ({
+            to: to === 'peer' ? 'queue' : to,
+            name: name as TopicName,
+            ...binding,
+            ...(label && { label }),
+          })),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1))
   }
@@ -311,7 +316,7 @@ export class Routing {
     const known = this.#table.binding(entry)
     const adds = (field: 'types' | 'label') => known?.[field] === undefined && binding[field] !== undefined
     if (known !== undefined && !adds('types') && !adds('label')) return
-    if (to === 'queue') await topicRegistry.use(name)
+    if (to === 'queue' && !isLasting(binding)) await topicRegistry.use(name)
     const after = Math.max(this.#existence[to](name), this.#existence.exchange(parseTopic(source)))
     await this.#put(entry, binding, after)
   }
