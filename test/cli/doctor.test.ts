@@ -175,6 +175,10 @@ test('a doctor names what cannot be prepared on any machine', () => {
   assert.equal(causes({ status: { ...status, troubles: [lost] } }), ['damage-lost'])
   const fork = { type: 'fork' as const, topic, feed, publisher: status.id, seq: 3, time: 1 }
   assert.equal(causes({ status: { ...status, troubles: [fork] } }), ['fork'])
+  const servers = [status.id, 'b', 'c'].map((id) => ({ id, state: 'running', isInMemory: false })) as never[]
+  assert.equal(causes({ status: { ...status, production: false }, members: servers }), ['not-production'])
+  assert.equal(causes({ status: { ...status, production: true }, members: servers }), [])
+  assert.equal(causes({ status: { ...status, production: false }, members: servers.slice(0, 2) }), [])
   const shared = { type: 'identity-shared' as const, time: 1 }
   assert.equal(causes({ status: { ...status, troubles: [shared] } }), ['identity-shared'])
   const copied = {
