@@ -138,7 +138,12 @@ export class ScopeSubjects {
     const account = this.#parts.users.accounts.find(user.name)
     const isAccount = options.will && account?.may('write', namespace, options.will.subject.name)
     const will = options.will && isAccount ? { ...options.will, user: user.name } : options.will
-    const session = await sessions.claim(namespace, key, { ...options, will })
+    // Taking another user's session consumes or deletes its messages.
+    const check: SessionOptions['check'] = ({ user: owner = user.name, filters = [] }) => {
+      const isPermitted = ({ filter }: { filter: string }) => this.#guard.may('read', filter)
+      if (owner !== user.name && !filters.every(isPermitted)) throw this.#guard.refusal('forbidden', 'subject', key)
+    }
+    const session = await sessions.claim(namespace, key, { ...options, will, user: user.name, check })
     if (session === undefined) return undefined
     const { resumed } = session
     // The messages that were published while the session was offline must be here before it resumes.

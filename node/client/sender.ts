@@ -54,14 +54,14 @@ export class RemoteSender<O extends object, R> {
   }
 
   send(to: string, record: RecordInput, options: O): Promise<R> {
-    const connection = this.#byName.get(to) ?? this.#nextFor(to)
+    const connection = this.#byName.get(to) ?? this.#next()
     this.#byName.set(to, connection)
     return connection.send(to, record, options)
   }
 
-  #nextFor(name: string): Connection<O, R> {
+  #next(): Connection<O, R> {
     const turn = this.#byName.size % connectionsMax
-    this.#connections[turn] ??= new Connection(this.#owner, this.#rule, name)
+    this.#connections[turn] ??= new Connection(this.#owner, this.#rule)
     return this.#connections[turn]
   }
 }
@@ -77,7 +77,7 @@ class Connection<O extends object, R> {
   readonly #owner: RemoteOwner
   readonly #rule: SendingRule<O, R>
   /** The connection's default topic or log. The first message names it, and later messages to it omit the name. */
-  readonly #usual: string
+  #usual = ''
   readonly #pending = new Map<number, PromiseWithResolvers<R>>()
   /**
    * Resolves when no record is pending. `drain()` tracks this one promise, because tracking each record would cost as
@@ -90,10 +90,9 @@ class Connection<O extends object, R> {
   #takesBatches = false
   #idle: NodeJS.Timeout | undefined
 
-  constructor(owner: RemoteOwner, rule: SendingRule<O, R>, usual: string) {
+  constructor(owner: RemoteOwner, rule: SendingRule<O, R>) {
     this.#owner = owner
     this.#rule = rule
-    this.#usual = usual
   }
 
   send(to: string, record: RecordInput, options: O): Promise<R> {
@@ -114,6 +113,8 @@ class Connection<O extends object, R> {
   async #sendAll(): Promise<void> {
     const unsent = this.#unsent
     this.#unsent = []
+    // The peer refuses a connection whose default is forbidden, so the next connection must not inherit that default.
+    if (this.#channel === undefined) this.#usual = unsent[0]?.to ?? this.#usual
     try {
       const channel = await this.#open()
       if (!channel.open) throw connectionLost()

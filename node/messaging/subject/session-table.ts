@@ -30,6 +30,8 @@ const storedWill = z.object({
 export type Will = z.infer<typeof storedWill>
 
 const storedSession = z.object({
+  /** The user who last connected. Missing before version 0.4.0. */
+  user: z.string().optional(),
   namespace: z.string(),
   /** The peer that has the client's connection. Absent while the client is offline. */
   owner: z.object({ peer: z.string(), run: z.number().optional() }).optional(),

@@ -12,6 +12,9 @@ import { compare, type Row, type StoredSession, type Will } from './session-tabl
 import type { Sessions } from './sessions.ts'
 
 export interface SessionOptions {
+  readonly user?: string | undefined
+  /** Throws if the claim may neither continue nor replace the stored session. */
+  check?(stored: StoredSession): void
   /** If true, the claim takes the id from its current owner. Otherwise the claim fails if the id has an owner. */
   readonly takesOver?: boolean | undefined
   /** If true, the session continues the stored session with this id, if there is one. */
@@ -45,6 +48,7 @@ export class Session {
   readonly claim: string
   readonly key: string
   readonly #namespace: string
+  readonly #user: string | undefined
   readonly #backlogMax: number | undefined
   readonly #sessions: Sessions
   readonly #onLost: SessionOptions['onLost']
@@ -66,6 +70,7 @@ export class Session {
     this.#sessions = sessions
     this.#namespace = id.namespace
     this.key = id.key
+    this.#user = options.user
     this.#backlogMax = options.backlogMax
     this.#onLost = options.onLost
     this.#onDrain = options.onDrain
@@ -189,6 +194,7 @@ export class Session {
     return {
       ...(isDurable && (this.reading?.stored() ?? this.resumed)),
       namespace: this.#namespace,
+      user: this.#user,
       owner: { peer: me, run: presence.self().run },
       endedAt: undefined,
       expiresMs: Number.isFinite(this.expiresMs) ? this.expiresMs : null,

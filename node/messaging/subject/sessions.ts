@@ -154,6 +154,8 @@ export class Sessions {
     try {
       await this.table.barrier.pass()
       this.table.barrier.requireReadable()
+      const stored = this.table.get(key)?.session
+      if (stored !== undefined) options.check?.(stored)
       if (await this.#isKept(key, options.takesOver === true)) return undefined
       this.table.barrier.requireReadable()
       return await this.#begin(namespace, key, options)

@@ -1,3 +1,4 @@
+import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
 import { unpackHeaders } from '../../../node/base/wire/pack.ts'
 import { Access } from '../../../node/gateway/access.ts'
@@ -200,6 +201,27 @@ test('guest signs requests only over loopback, and no-admin takes the administra
       const { endpoint } = await listen(protocol, { users: { shop: 'secret' }, noAdmin })
       assert.is((await ask(endpoint, 'shop', route)).status, noAdmin ? 401 : 200, route)
     }
+})
+
+test("a forbidden topic does not fail a client's later publishes to other topics", async ({ use }) => {
+  const { gateway } = await start(use, { ann: own })
+  const client = use(await connectPeer({ api: gateway.address, user: 'ann', password: 'secret' }))
+  assert.match(await client.topic('secret').publish(1).catch(String), 'permission')
+  for (let at = 0; at < 8; at++) await client.topic(`ann-${at}`).publish(1)
+})
+
+test("a user neither resumes nor deletes another user's MQTT session on forbidden subjects", async ({ use }) => {
+  const { listen } = await start(use, { ann: own, bob: everything })
+  const { endpoint } = await listen('mqtt')
+  const connect = (username, clean = false) =>
+    connectAsync(endpoint, { username, password: 'secret', clientId: 'one', clean, reconnectPeriod: 0 })
+  const bob = await connect('bob')
+  await bob.subscribeAsync('secret/#', { qos: 1 })
+  await bob.endAsync()
+  for (const clean of [false, true]) assert.match(await connect('ann', clean).catch(String), 'Not authorized')
+  const again = await connect('bob')
+  use(() => again.endAsync())
+  assert.ok(again.connackPacket.sessionPresent)
 })
 
 test.run()
