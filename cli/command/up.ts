@@ -142,7 +142,7 @@ export function addUp(program: Command): void {
     .option('--no-never-alone', 'let a peer that is cut off confirm alone again (the default of a new cluster)')
     .option(
       '--never-drop',
-      'keep the unacknowledged messages of all queues and durable subscribers, and records that no other replica has yet, despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
+      'keep the unacknowledged messages of all queues and durable subscribers of subjects, and records that no other replica has yet, despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
     )
     .option(
       '--min-free-disk <size>',

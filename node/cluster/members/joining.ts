@@ -12,13 +12,11 @@ import type { Presence } from '../../network/presence/presence.ts'
 import type { Disks } from './disks.ts'
 
 export interface JoiningOptions {
-  /** False for a peer with a data directory, and for a peer without `join`. */
-  readonly applies: boolean
   readonly hasSecret: boolean
   /** A monotonic clock. */
   readonly clock: Clock
   readonly disks: Disks
-  readonly presence: Pick<Presence, 'size'>
+  readonly presence: Pick<Presence, 'size' | 'self' | 'cards' | 'announceJoined'>
   readonly events: Pick<PeerEvents, 'warn'>
   joins(): JoinStatus[]
   isAnswered(): boolean
@@ -40,7 +38,7 @@ export class Joining {
   constructor(options: JoiningOptions) {
     this.#options = options
     this.#since = options.clock.now()
-    this.#state = options.applies ? 'trying' : 'joined'
+    this.#state = options.presence.self().isJoining ? 'trying' : 'joined'
   }
 
   get state(): State {
@@ -61,7 +59,9 @@ export class Joining {
 
   /** Call this regularly, and when a peer appears. */
   update(): void {
-    const state = this.#state === 'joined' ? 'joined' : this.#findState()
+    if (this.#state === 'joined') return
+    const state = this.#findState()
+    if (state === 'joined' || this.#isAnswered()) this.#options.presence.announceJoined()
     if (state === this.#state) return
     this.#state = state
     if (state === 'trying') return
@@ -79,16 +79,23 @@ export class Joining {
     if (waitedMs < limits.joinWaitMsMin) return 'trying'
     // The list has named only this peer.
     if (joins().length === 0) return 'joined'
+    if (this.#isAnswered()) return 'alone'
     if (this.#failures >= limits.joinHandshakesMax) return 'refused'
     const isHopeful = mayReachJoin() || joins().some(({ state }) => state === 'trying')
     return this.#failures > 0 || (isHopeful && waitedMs < limits.joinWaitMsMax) ? 'trying' : 'alone'
   }
 
+  #isAnswered(): boolean {
+    const { presence, isAnswered, joins } = this.#options
+    return presence.size > 0 && (isAnswered() || joins().some(({ state }) => state === 'friend'))
+  }
+
   /** Discovery can lead to the cluster too. It can also lead to other applications that lack the secret. */
   #hasMet(): boolean {
-    const { presence, disks, hasSecret, isAnswered, joins } = this.#options
+    const { presence, disks, hasSecret } = this.#options
     if (presence.size === 0) return false
-    if (isAnswered() || joins().some(({ state }) => state === 'friend')) return true
+    // The address may lead to another application, which is itself still looking for the cluster.
+    if (this.#isAnswered()) return disks.exist || ![...presence.cards()].some(({ isJoining }) => isJoining)
     // The peer at the address has restarted with a new id.
     if (this.#failed?.cause === 'identity') return true
     return disks.exist && (hasSecret || (this.#failures === 0 && this.#state === 'alone'))
@@ -96,6 +103,7 @@ export class Joining {
 
   #cause(): string {
     const { joins, hasSecret } = this.#options
+    if (this.#isAnswered()) return 'the peers that it has reached have not met the cluster either'
     if (this.#failed === undefined)
       return joins()
         .slice(0, 3)

@@ -6,7 +6,7 @@
  *     bool guest = 5; string version = 6; uint64 issued = 7; uint64 ttl_ms = 8; optional uint64 max_age_ms = 9;
  *     optional uint64 max_bytes = 10; optional uint64 time = 11; optional uint64 relaxed_at = 12;
  *     string name = 13; uint32 storage = 14; bool leaving = 15; uint64 run = 16;   // storage: 1 memory, 2 disk
- *     string zone = 17; optional uint64 long_ttl_ms = 18; uint64 low_since = 19; }
+ *     string zone = 17; optional uint64 long_ttl_ms = 18; uint64 low_since = 19; bool joining = 20; }
  *
  * A renewal omits the topics, although its signature covers them. The receiver copies them from the previous card.
  */
@@ -44,6 +44,8 @@ export interface Card {
   storage?: 'memory' | 'disk'
   /** The peer is about to stop, and is handing over its votes. */
   isLeaving?: true
+  /** The peer runs in memory, and none of its join addresses has answered yet. */
+  isJoining?: true
   /** Since this time, the peer's free space is below its watermark, so it may refuse records. */
   lowSince?: number
   /** The start time of the process in ms, by its own clock. A change shows a restart. Missing in version 0.1.0. */
@@ -178,6 +180,7 @@ function readCard(fields: MessageReader): Card {
     ...(fields.has(13) && { name: openText(fields.bytes(13), limits.peerNameBytesMax) }),
     ...(fields.has(14) && { storage: fields.int(14) === 1 ? 'memory' : 'disk' }),
     ...(fields.bool(15) && { isLeaving: true }),
+    ...(fields.bool(20) && { isJoining: true }),
     ...(fields.has(19) && { lowSince: fields.int(19) }),
     ...(fields.has(16) && { run: fields.int(16) }),
     ...(fields.has(17) && { zone: openText(fields.bytes(17), limits.peerNameBytesMax) }),
@@ -224,6 +227,7 @@ function encodeBody(card: Card, key: Uint8Array): Uint8Array {
   if (card.zone !== undefined) out.text(17, card.zone)
   if (card.longTtlMs !== undefined) out.int(18, card.longTtlMs)
   if (card.lowSince !== undefined) out.int(19, card.lowSince)
+  if (card.isJoining) out.bool(20, true)
   return out.finish()
 }
 
@@ -254,6 +258,7 @@ export function contentDiffers(a: Card, b: Card): boolean {
     a.zone === b.zone &&
     a.storage === b.storage &&
     a.isLeaving === b.isLeaving &&
+    a.isJoining === b.isJoining &&
     a.lowSince === b.lowSince &&
     a.run === b.run &&
     a.truncated === b.truncated &&

@@ -8,6 +8,7 @@ import { isLongLived, type Lifetime, lifetimeOf, longRenewMsOf, renewMsOf } from
 
 export interface OwnCardOptions extends Pick<Card, 'role' | 'version' | 'name' | 'zone' | 'storage'> {
   key: SigningKey
+  isJoining?: boolean
   clock: Clock
   random: Random
   addresses: () => string[]
@@ -55,12 +56,14 @@ export class OwnCard {
   #isClosed = false
   #role: Card['role']
   #isLeaving = false
+  #isJoining: boolean
   #lowSince: number | undefined
 
   constructor(options: OwnCardOptions, mesh: Mesh) {
     this.#options = options
     this.#mesh = mesh
     this.#role = options.role
+    this.#isJoining = options.isJoining === true
     this.#run = Math.floor(options.clock.now())
     this.#signed = this.#sign(lifetimeOf(this.#renewMs(), false))
     this.#scheduleRenewal(false)
@@ -112,6 +115,13 @@ export class OwnCard {
 
   setLowOnDisk(isLow: boolean): void {
     this.#lowSince = isLow ? Math.floor(this.#options.clock.now()) : undefined
+    this.#listed = undefined
+    this.#issue()
+  }
+
+  announceJoined(): void {
+    if (!this.#isJoining) return
+    this.#isJoining = false
     this.#listed = undefined
     this.#issue()
   }
@@ -203,6 +213,7 @@ export class OwnCard {
       ...(zone && { zone }),
       ...(storage && { storage }),
       ...(this.#isLeaving && { isLeaving: true as const }),
+      ...(this.#isJoining && { isJoining: true as const }),
       ...(this.#lowSince !== undefined && { lowSince: this.#lowSince }),
     }
     const draft = { addresses, role: this.#role, version, ...about, ...when, ...retention }

@@ -131,6 +131,10 @@ export class Presence {
     this.#own.setLowOnDisk(isLow)
   }
 
+  announceJoined(): void {
+    this.#own.announceJoined()
+  }
+
   /** Announces that this peer is about to stop. A peer that leaves permanently becomes a guest. */
   announceLeaving({ isForGood }: { isForGood: boolean }): void {
     this.#own.announceLeaving(isForGood)

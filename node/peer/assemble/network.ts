@@ -102,6 +102,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
   const presence = new Presence({
     key,
     role: options.role,
+    isJoining: options.data === null && options.join.length + options.names.length > 0,
     storage: options.data === null ? 'memory' : 'disk',
     version,
     ...(options.name !== undefined && { name: options.name }),
@@ -223,7 +224,6 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
   })
   assembly.members = members
   const joining = new Joining({
-    applies: options.data === null && options.join.length + options.names.length > 0,
     hasSecret: gate !== undefined,
     clock: host.clock,
     disks: members.disks,

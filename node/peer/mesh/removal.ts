@@ -27,6 +27,7 @@ const removeOptions = z.strictObject({
   timeoutMs: z.number().positive().default(limits.removePeerMs).describe('takes a time in ms above 0'),
 })
 const sawGoCalls: Subject<string, boolean> = { name: 'saw-go', request: z.string(), answer: z.boolean() }
+const wholeId = /^12D3KooW[A-Za-z0-9]{44}$/
 const lookMs = 500
 /** The lease of the claim that serialises removals, and also the timeout for acquiring that claim. */
 const lockMs = 10_000
@@ -58,6 +59,16 @@ export class Removal {
     const guests = all.some((each) => each.name === name)
       ? []
       : memberList.guests().filter(({ isInMemory }) => !isInMemory)
+    // A peer in memory is no longer listed after its death, but a group with `quorum` still counts its vote.
+    const isUnlisted = !all.some(({ id }) => id === name) && !guests.some(({ id }) => id === name)
+    if (
+      force &&
+      isUnlisted &&
+      wholeId.test(name) &&
+      !members.cardOf(name as PeerId) &&
+      !members.entries.removalOf(name as PeerId)
+    )
+      return this.#forget({ id: name as PeerId, name: undefined, state: 'absent', isInMemory: true }, force)
     const member = findPeer<Member | Guest>(name, [...all, ...guests])
     if (!('votes' in member)) return this.#forget(member, force)
     const { id } = member
