@@ -32,10 +32,11 @@ const rowOf = (page: Page, table: string, text: string) =>
   page.getByRole('table', { name: table, exact: true }).getByRole('row').filter({ hasText: text })
 
 test('the overview names an absent peer and its missing replicas, and is healthy again after the removal', async (tools) => {
-  const first = await peerOf(tools.use, { name: 'berlin', data: tools.dir() })
+  const server = { production: true, mesh: 'overview' }
+  const first = await peerOf(tools.use, { ...server, name: 'berlin', data: tools.dir() })
   const join = await addressesOf(first)
-  const second = await peerOf(tools.use, { name: markup, data: tools.dir(), join })
-  const third = await peerOf(tools.use, { name: 'oslo', data: tools.dir(), join })
+  const second = await peerOf(tools.use, { ...server, name: markup, data: tools.dir(), join })
+  const third = await peerOf(tools.use, { ...server, name: 'oslo', data: tools.dir(), join })
   await acquainted([first, second, third])
   await first.topic('orders').publish(1)
   await first.queue('jobs').send('job')

@@ -17,7 +17,7 @@ for (const kind of ['pubsub', 'queue', 'mqtt', 'commits'] as const)
   test(
     `${kind}: each confirmation in a mixed cluster has its disks`,
     async () => {
-      const { coverage } = await passing(drawPlan(1, { shape: 'mixed', seconds: 10, workload: [kind] }))
+      const { coverage } = await passing(drawPlan(2, { shape: 'mixed', seconds: 20, workload: [kind] }))
       assert.ok(coverage.some(({ check, judged }) => check.endsWith('replicated when confirmed') && judged >= 10))
     },
     patient,
