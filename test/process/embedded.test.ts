@@ -43,6 +43,7 @@ async function replaceApplications(tools: TestTools, generations: number): Promi
     const apps = Array.from({ length: 5 }, (_, at) => startApp(`${generation}.${at}`))
     await until(() => apps.every((app) => app.isBusy()), 120_000, 'every application to send')
     for (const { child } of apps) child.kill('SIGKILL')
+    console.log(`generation ${generation}: ${confirmed.jobs.size} jobs so far`)
     // The server gets no time to pass on the last messages.
     if (generation === generations) await first.kill()
     await Promise.all(apps.map(({ ended }) => ended))
@@ -56,12 +57,21 @@ async function replaceApplications(tools: TestTools, generations: number): Promi
     if (place === 'news') return reader.topic(place).subscribe({ from: 'earliest' })
     return place === 'events'
       ? reader.log(place).read({ from: 'earliest' })
-      : reader.queue(place).consume({ concurrency: total })
+      : reader.queue(place).consume({ concurrency: 1_000 })
   }
   const receiveAll = async ([place, missing]) => {
-    for await (const { value } of open(place)) if (missing.delete(value) && missing.size === 0) break
+    const acks = []
+    for await (const record of open(place)) {
+      acks.push(record.ack?.())
+      if (!missing.delete(record.value) || missing.size > 0) continue
+      await Promise.all(acks)
+      break
+    }
     assert.equal([...missing], [], place)
   }
+  const tell = () => console.log('missing:', ...Object.entries(confirmed).map(([name, { size }]) => `${name} ${size}`))
+  const timer = setInterval(tell, 10_000)
+  tools.use(() => clearInterval(timer))
   await Promise.all(Object.entries(confirmed).map(receiveAll))
   console.log(`${total} confirmed messages, none lost`)
 }
