@@ -3,6 +3,7 @@
  * names the given object wherever the request takes a name, and resolves with a text that `refusal` must match. `open`
  * lists the operations that need no permission on the object, so a new operation must be refused or be added there.
  */
+import { readFileSync } from 'node:fs'
 import { connectAsync } from 'mqtt'
 import { z } from 'zod'
 import { requests } from '../../../node/gateway/amqp091/requests.ts'
@@ -17,6 +18,7 @@ import { routes as registryRoutes } from '../../../node/gateway/schema-registry/
 import { actions as snsActions } from '../../../node/gateway/sns/service.ts'
 import { actions as sqsActions } from '../../../node/gateway/sqs/actions.ts'
 import { until } from '../../helper/until.ts'
+import { conditionOf, connectTo, inboxOf, senderOf } from '../amqp10/client.ts'
 import { beginningOf, RawClient } from '../amqp091/raw-client.ts'
 import { batchOf } from '../kafka/client.ts'
 import { connect, nameOfCode } from '../kafka/tools.ts'
@@ -24,6 +26,9 @@ import { at, Client } from '../openwire/client.ts'
 import { PulsarClient } from '../pulsar/client.ts'
 import { StompClient } from '../stomp/client.ts'
 import { amazonOf, arnOf, ask, outcomeOf } from './tools.ts'
+
+/** The client id of the durable subscription `theirs`. Several connections can have an id of this form. */
+export const ownerId = 'ID:owner-1-1700000000000-1:1'
 
 const list = (text) => text.split(',').map((each) => each.trim())
 const answerOf = async (...request) => Object.values(await ask(...request)).join(' ')
@@ -88,10 +93,26 @@ function rabbitmqRoutes() {
   return routes
 }
 
-/** For a protocol that has no table. */
-function listed(protocol, refusal, connectTo, calls) {
-  const attempt = async (context, call, name) => outcomeOf(calls[call](await connectTo(context), name))
-  return { protocol, refusal, operations: Object.keys(calls), open: [], attempt }
+/**
+ * For a gateway that has no table. `commands` are the names that its `files` dispatch on. Each must be the first word
+ * of a call, or be `exempt` because it names no object, or only an object that an earlier command has opened.
+ */
+function listed({ protocol, folder = protocol, files, exempt }, refusal, open, calls) {
+  const attempt = async (context, call, name) => outcomeOf(calls[call](await open(context, call), name))
+  const sourceOf = (file) => readFileSync(new URL(`../../../node/gateway/${folder}/${file}.ts`, import.meta.url))
+  const commands = list(files)
+    .map(sourceOf)
+    .join()
+    .match(/(?<=(case|(command|\.kind|\.cmd|\bname) [!=]==) ')\w+/g)
+  const operations = Object.keys(calls)
+  const covered = [...operations.map((call) => call.split(' ')[0]), ...list(exempt)]
+  return { protocol, refusal, operations, open: [], attempt, commands, covered }
+}
+
+/** The peer refuses a link by attaching it without a source, and then detaching it. */
+async function attachTo(connection, source) {
+  const { link } = await inboxOf(connection, { source })
+  if (!link.source?.address) throw new Error(await until(() => conditionOf(link)))
 }
 
 export const tables = {
@@ -268,40 +289,87 @@ export const tables = {
       return answerOf(server.endpoint, 'ann', path, route.startsWith('GET') ? {} : body)
     },
   },
+  'AMQP 1.0': listed(
+    {
+      protocol: 'amqp',
+      folder: 'amqp10',
+      files: 'connection, container, session',
+      exempt: 'open, close, begin, end, detach, flow, disposition',
+    },
+    /amqp:unauthorized-access/,
+    ({ use, server }) => connectTo(use, server, { username: 'ann', password: 'secret' }),
+    {
+      'attach a sender': senderOf,
+      'attach a publisher': (client, name) => senderOf(client, `topic://${name}`),
+      'attach a receiver': (client, address) => attachTo(client, { address }),
+      'attach a browser': (client, address) => attachTo(client, { address, distribution_mode: 'copy' }),
+      'attach a subscriber': (client, name) => attachTo(client, { address: `topic://${name}` }),
+      'attach durably': (client, name) =>
+        attachTo(client, { address: `topic://${name}`, durable: 2, expiry_policy: 'never' }),
+      'transfer to a queue': async (client, to) => (await senderOf(client))({ to, body: 'x' }),
+      'transfer to a topic': async (client, name) => (await senderOf(client))({ to: `topic://${name}`, body: 'x' }),
+    },
+  ),
   OpenWire: listed(
-    'openwire',
+    {
+      protocol: 'openwire',
+      files: 'connection, requests',
+      // All kinds of message take the path of `TextMessage`.
+      exempt: `ConnectionInfo, ConnectionControl, KeepAliveInfo, ShutdownInfo, SessionInfo, TransactionInfo,
+        FlushCommand, RemoveInfo, ConnectionId, ProducerId, ConsumerId, MessageAck, MessagePull, ConsumerControl,
+        Message, BytesMessage, MapMessage, ObjectMessage, StreamMessage, BlobMessage`,
+    },
     /Security/,
-    async ({ use, server }) => {
+    async ({ use, server }, call) => {
       const client = await Client.connect(server.address, {
         userName: 'ann',
         password: 'secret',
-        clientId: crypto.randomUUID(),
+        clientId: call === 'RemoveSubscriptionInfo' ? ownerId : crypto.randomUUID(),
       })
       use(() => client.socket.destroy())
       return client
     },
     {
-      send: (client, name) => client.send(name, 'x'),
-      publish: (client, name) => client.send(`topic://${name}`, 'x'),
-      consume: (client, name) => client.consume(name),
-      browse: (client, name) => client.consume(name, { browser: true }),
-      'consume dead letters': (client) => client.consume('ActiveMQ.DLQ'),
-      'subscribe durably': (client, name) => client.consume(`topic://${name}`, { subscriptionName: name }),
-      create: (client, name) => client.request({ kind: 'DestinationInfo', destination: at(`${name}-new`) }),
-      delete: (client, name) => client.request({ kind: 'DestinationInfo', destination: at(name), operationType: 1 }),
+      ProducerInfo: (client, name) =>
+        client.request({
+          kind: 'ProducerInfo',
+          producerId: { kind: 'ProducerId', connectionId: 'a', sessionId: 1, value: 1 },
+          destination: at(name),
+        }),
+      RemoveSubscriptionInfo: (client, subscriptionName) =>
+        client.request({ kind: 'RemoveSubscriptionInfo', subscriptionName }),
+      TextMessage: (client, name) => client.send(name, 'x'),
+      'TextMessage to a topic': (client, name) => client.send(`topic://${name}`, 'x'),
+      ConsumerInfo: (client, name) => client.consume(name),
+      'ConsumerInfo of a browser': (client, name) => client.consume(name, { browser: true }),
+      'ConsumerInfo for dead letters': (client) => client.consume('ActiveMQ.DLQ'),
+      'ConsumerInfo of a durable subscriber': (client, name) =>
+        client.consume(`topic://${name}`, { subscriptionName: name }),
+      DestinationInfo: (client, name) => client.request({ kind: 'DestinationInfo', destination: at(`${name}-new`) }),
+      'DestinationInfo that deletes': (client, name) =>
+        client.request({ kind: 'DestinationInfo', destination: at(name), operationType: 1 }),
     },
   ),
   STOMP: listed(
-    'stomp',
-    /not authorized|forbidden/,
-    ({ use, server }) => StompClient.to(use, server, { login: 'ann', passcode: 'secret' }),
     {
-      send: (client, name) => client.ask('SEND', { destination: `/queue/${name}` }),
-      subscribe: (client, name) => client.ask('SUBSCRIBE', { id: '1', destination: `/queue/${name}` }),
+      protocol: 'stomp',
+      files: 'connection, session',
+      exempt: 'CONNECT, CONNECTED, STOMP, DISCONNECT, ACK, NACK, BEGIN, COMMIT, ABORT',
+    },
+    /not authorized|forbidden/,
+    ({ use, server }) => StompClient.to(use, server, { login: 'ann', passcode: 'secret', 'client-id': ownerId }),
+    {
+      UNSUBSCRIBE: (client, name) => client.ask('UNSUBSCRIBE', { id: '1', 'activemq.subscriptionName': name }),
+      SEND: (client, name) => client.ask('SEND', { destination: `/queue/${name}` }),
+      SUBSCRIBE: (client, name) => client.ask('SUBSCRIBE', { id: '1', destination: `/queue/${name}` }),
     },
   ),
   MQTT: listed(
-    'mqtt',
+    {
+      protocol: 'mqtt',
+      files: 'connection, client',
+      exempt: 'disconnect, pingreq, puback, pubrec, pubrel, pubcomp, unsubscribe',
+    },
     /Not authorized/,
     async ({ use, server }) => {
       const client = await connectAsync(server.endpoint, {
@@ -316,7 +384,7 @@ export const tables = {
     {
       publish: (client, name) => client.publishAsync(name, 'x', { qos: 1, retain: true }),
       subscribe: (client, name) => client.subscribeAsync(name),
-      share: (client, name) => client.subscribeAsync(`$share/${name}/mine`),
+      'subscribe to a share': (client, name) => client.subscribeAsync(`$share/${name}/mine`),
     },
   ),
 }

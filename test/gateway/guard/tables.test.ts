@@ -3,7 +3,8 @@ import * as assert from 'uvu/assert'
 import { api } from '../../../node/gateway/http/api/api.ts'
 import { definitionsOf } from '../../../node/index.ts'
 import { suite } from '../../helper/suite.ts'
-import { inputOf, tables } from './operations.ts'
+import { Client } from '../openwire/client.ts'
+import { inputOf, ownerId, tables } from './operations.ts'
 import { amazonOf, ask, everything, queueNamesOf, start } from './tools.ts'
 
 const test = suite('gateway/guard/tables')
@@ -43,6 +44,9 @@ test(
     await peer.log('theirs').append('private')
     await peer.schemas().register('theirs-value', { format: 'avro', schema: '"int"' })
     await amazonOf(use, await listen('sqs'), 'owner').sns.createTopic({ Name: 'theirs-sns' })
+    const login = { userName: 'owner', password: 'secret', clientId: ownerId }
+    const owner = await Client.connect((await listen('openwire')).address, login)
+    await owner.consume('topic://theirs', { subscriptionName: 'theirs' }).finally(() => owner.socket.destroy())
     const before = await inventoryOf(peer)
     for (const [title, { protocol, operations, refusal, open, attempt }] of Object.entries(tables)) {
       const context = { use, peer, base, server: protocol && (await listen(protocol)) }
@@ -83,5 +87,11 @@ test(
   },
   options,
 )
+
+test('the lists for gateways without a table have every command', () => {
+  const sorted = (names) => [...new Set(names)].sort()
+  for (const [title, { commands, covered }] of Object.entries(tables))
+    assert.equal(sorted(covered), sorted(commands), title)
+})
 
 test.run()
