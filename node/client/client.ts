@@ -59,7 +59,6 @@ import type { Archiver } from '../cluster/backup/backup.ts'
 import { base64Of } from '../gateway/http/value.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
 import { checkTransactionalId, PublicProducer } from '../messaging/log/transaction/producer.ts'
-import { FirstSends } from '../messaging/queue/first-sends.ts'
 import { checkRequestOptions } from '../messaging/queue/requests.ts'
 import { checkQueueOptions } from '../messaging/queue/settings.ts'
 import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
@@ -77,6 +76,7 @@ import type { RemoteOwner } from './owner.ts'
 import { remoteProducerParts } from './producer.ts'
 import { RemoteQueue } from './queue.ts'
 import { remoteSchemas } from './schemas.ts'
+import { SendChecks } from './send-checks.ts'
 import { RemoteSender } from './sender.ts'
 import { Session } from './session.ts'
 import { askJson, connectionClosed, identifyPeer } from './socket.ts'
@@ -125,7 +125,7 @@ export async function pageLink(options: ConnectOptions | LoginOptions): Promise<
 }
 
 class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, Archiver {
-  readonly #firstSends = new FirstSends()
+  readonly #sendChecks = new SendChecks()
 
   id: PeerId
   readonly publisher: RemoteOwner['publisher'] = new RemoteSender(this, publishing)
@@ -158,7 +158,7 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
     const topic = this.topic<T>(parsed, { codec })
     return new RemoteQueue<T>({
       owner: this,
-      firstSends: this.#firstSends,
+      checks: this.#sendChecks,
       name: parsed,
       codec: codecOf(codec),
       options: { ...options },

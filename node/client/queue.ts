@@ -22,7 +22,7 @@ import type {
   Topic,
   TopicName,
 } from '../base/types.ts'
-import { checkNames } from '../base/validate.ts'
+import { checkNames, confirmOptionsOf } from '../base/validate.ts'
 import { buffer } from '../base/wire/bytes.ts'
 import type { Input } from '../gateway/http/api/api.ts'
 import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
@@ -32,10 +32,9 @@ import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
 import { queueGroup } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/queue/browse.ts'
-import type { FirstSends } from '../messaging/queue/first-sends.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
-import { browseMax, copyOf, followMigration, type MigrationStep, type QueuePart } from '../messaging/queue/queue.ts'
+import { browseMax, followMigration, type MigrationStep, type QueuePart } from '../messaging/queue/queue.ts'
 import {
   checkIds,
   checkMax,
@@ -52,18 +51,22 @@ import { type Fields, fieldsOf, RemoteMessage } from './message.ts'
 import type { RemoteOwner } from './owner.ts'
 import { ReceiptSettling, type Received, RemoteQueueRecord, type Settle } from './queue-record.ts'
 import { ReceiptAcks } from './receipt-acks.ts'
+import type { SendChecks } from './send-checks.ts'
 import { SettingsSender } from './settings-sender.ts'
 import { type Ask, connectionClosed } from './socket.ts'
 import { runTask } from './tasks.ts'
+import { copyOf, recordOf } from './topic.ts'
 
 export interface RemoteQueueParts<T> {
   owner: RemoteOwner
-  firstSends: FirstSends
+  checks: SendChecks
   name: TopicName
   codec: Codec
   options: QueueOptions<CodecName>
   topic: Topic<T>
 }
+
+const hasStatus = (error: unknown, status: number) => isError(error, 'ApiFailed') && error.data.status === status
 
 export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly name: TopicName
@@ -71,9 +74,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly #settings: SettingsSender<Omit<QueueOptions, 'codec'>>
   readonly #group: RemoteGroup<T>
   readonly #acks: ReceiptAcks
-  /** Resolves when the latest check for room has ended. Responses can overtake each other, but sends must not. */
-  #lastCheck: Promise<unknown> | undefined
-  #creating: Promise<unknown> | undefined
+  #creating: Promise<void> | undefined
+  #isCreated = false
 
   constructor(parts: RemoteQueueParts<T>) {
     this.name = parts.name
@@ -89,16 +91,16 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   }
 
   async send(value: T, options: SendOptions = {}): Promise<Receipt> {
-    const { owner, firstSends } = this.#parts
+    const { owner, checks } = this.#parts
     const receipt = await this.#send(value, options)
     // The message is stored, so the send succeeds even on an earlier version, which lacks this route.
-    if (firstSends.mustReport(this.name, performance.now()))
+    if (checks.firstSends.mustReport(this.name, performance.now()))
       await owner.track(owner.ask('POST /v1/queue/mark', { queue: this.name })).catch(expecting(...apiErrors))
     return receipt
   }
 
   async #send(value: T, options: SendOptions): Promise<Receipt> {
-    const { topic, codec, options: own } = this.#parts
+    const { owner, checks, codec, options: own } = this.#parts
     const asked = checkSendOptions(options, own.fifo === true)
     const { groupId, headers, confirm, timeoutMs } = asked
     // An application may resend a dead letter with all of its headers. `headersToResend` removes the headers that
@@ -106,24 +108,48 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const undelayed = options.delayMs === 0 && { [sendHeaders.notBefore]: noDelay }
     const kept = headersToResend(headers ?? {}, options.priority)
     const sent = { ...kept, ...headersOf(asked, Date.now()), ...undelayed }
-    const settings = { headers: sent, key: groupId, confirm, timeoutMs }
-    if (own.overflow !== 'reject-publish' && own.engine !== 'log') return topic.publish(value, settings)
-    const copy = copyOf(codec, value)
-    const checking = own.engine === 'log' ? this.#create() : this.hasRoom()
-    this.#lastCheck = Promise.allSettled([this.#lastCheck, checking]).then(() => undefined)
-    await this.#lastCheck
-    if (await checking) return topic.publish(copy, settings)
-    throw tooLong(this.name)
+    owner.assertOpen()
+    const how = confirmOptionsOf({ confirm, timeoutMs }, undefined)
+    const record = copyOf(recordOf(codec, { value, key: groupId, headers: sent }))
+    const publish = () => {
+      owner.assertConnected()
+      return owner.publisher.send(this.name, record, how)
+    }
+    const check = this.#check()
+    if (check === undefined && !checks.isWaiting(this.name)) return publish()
+    return owner.track(checks.inTurn(this.name, check, publish))
   }
 
-  /** Publishing to the topic would create a classic queue. The leader of a log checks the length itself. */
-  async #create(): Promise<true> {
-    this.#creating ??= this.#ask('POST /v1/queue/room', this.#ref).catch((error) => {
-      this.#creating = undefined
-      throw error
+  /** A send is a publish to the queue's topic. Returns the request that must succeed before that, if there is one. */
+  #check(): Promise<void> | undefined {
+    const { owner, checks, options } = this.#parts
+    // The leader of a log checks the length itself.
+    if (options.overflow === 'reject-publish' && options.engine !== 'log')
+      return this.hasRoom().then((hasRoom) => (hasRoom ? undefined : Promise.reject(tooLong(this.name))))
+    if (!this.#isCreated && (options.engine === 'log' || options.deadLetter !== undefined)) {
+      this.#creating ??= this.#create().finally(() => {
+        this.#creating = undefined
+      })
+      return this.#creating
+    }
+    // Neither permissions nor quotas limit the token, so its sends need not wait.
+    if (!owner.link.endpoint.authorization.startsWith('Basic ')) return undefined
+    return checks.marking(this.name, async () => {
+      // An earlier version lacks this route.
+      await owner.ask('POST /v1/queue/mark', { queue: this.name }).catch(expecting((error) => hasStatus(error, 404)))
     })
-    await this.#creating
-    return true
+  }
+
+  /** Publishing to the topic would create a classic queue with the default settings. */
+  async #create(): Promise<void> {
+    const { owner, options } = this.#parts
+    await this.#ask('POST /v1/queue/room', this.#ref).catch(async (error) => {
+      if (!hasStatus(error, 403) || options.engine === 'log') throw error
+      // A user who may only send often shares its options with the program that has set the queue up.
+      const [queue] = await owner.ask('GET /v1/queues', { name: this.name })
+      if (queue?.settings?.deadLetter !== options.deadLetter) throw error
+    })
+    this.#isCreated = true
   }
 
   async hasRoom(): Promise<boolean> {

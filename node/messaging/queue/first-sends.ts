@@ -17,4 +17,8 @@ export class FirstSends {
     setRecent(this.#reportedAt, queue, now, limits.topicsMax)
     return true
   }
+
+  forget(queue: TopicName): void {
+    this.#reportedAt.delete(queue)
+  }
 }
