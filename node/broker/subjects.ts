@@ -138,10 +138,14 @@ export class ScopeSubjects {
     const account = this.#parts.users.accounts.find(user.name)
     const isAccount = options.will && account?.may('write', namespace, options.will.subject.name)
     const will = options.will && isAccount ? { ...options.will, user: user.name } : options.will
-    // Taking another user's session consumes or deletes its messages.
-    const check: SessionOptions['check'] = ({ user: owner = user.name, filters = [] }) => {
-      const isPermitted = ({ filter }: { filter: string }) => this.#guard.may('read', filter)
-      if (owner !== user.name && !filters.every(isPermitted)) throw this.#guard.refusal('forbidden', 'subject', key)
+    const check: SessionOptions['check'] = ({ user: owner = user.name, filters = [], queues = [] }) => {
+      if (owner === user.name) return
+      // A session leaves a forbidden shared subscription, whose queue is deleted with its last member.
+      for (const queue of queues)
+        for (const right of ['read', 'write', 'configure'] as const)
+          this.#guard.require(right, 'queue', this.#parts.queues.rules.catalog.nameOf(queue as TopicName))
+      if (!filters.every(({ filter }) => this.#mayTake(filter, owner)))
+        throw this.#guard.refusal('forbidden', 'subject', key)
     }
     const session = await sessions.claim(namespace, key, { ...options, will, user: user.name, check })
     if (session === undefined) return undefined
@@ -160,6 +164,17 @@ export class ScopeSubjects {
     session.reading = reading
     if (session.ending !== undefined) reading.subscription.close()
     return { session, reading }
+  }
+
+  /** A session skips the messages that its user may not read, so the new user must be able to read as much. */
+  #mayTake(filter: string, owner: string): boolean {
+    const [{ user, namespace, mayReadAll }, { accounts }] = [this.#guard, this.#parts.users]
+    if (!this.mayRead(filter)) return false
+    if (mayReadAll || !/[+#]/.test(filter)) return true
+    const account = accounts.find(owner)
+    // A deleted owner loses nothing. An unknown owner comes from a users file, and may read everything.
+    if (account === undefined) return accounts.changedAt(owner) > 0
+    return account.readPattern(namespace) === user.readPattern?.(namespace)
   }
 
   /**

@@ -73,13 +73,25 @@ test('a member gets the messages that it has skipped once it may read them', asy
   assert.equal(await ann.take(1), ['plant/secret secret'])
 })
 
-test("a resumed session does not repeat another user's forbidden message", async ({ use }) => {
-  const { as, publish } = await plantOf(use)
+test("only a user who may read as much takes another user's session with a wildcard", async ({ use }) => {
+  const { as, publish, peer } = await plantOf(use)
+  const boss = await as('boss', durable('panel'))
+  await boss.subscribe('plant/#')
+  await boss.disconnect()
+  await publish()
+  assert.is((await as('ann', durable('panel'))).connack.reasonCode, 0x87)
+  for (const name of ['boss', 'ann']) await peer.users.setRights(name, '/', { read: '^plant/' })
+  assert.equal(await (await as('ann', durable('panel'))).take(2), ['plant/secret secret', 'plant/open open'])
+})
+
+test("a resumed session does not repeat a deleted user's forbidden message", async ({ use }) => {
+  const { as, publish, peer } = await plantOf(use)
   const boss = await as('boss', durable('panel'))
   await boss.subscribe('plant/#')
   await publish()
   assert.is((await boss.next('publish')).topic, 'plant/secret')
   await boss.disconnect()
+  await peer.users.remove('boss')
   assert.equal(await (await as('ann', durable('panel'))).take(1), ['plant/open open'])
 })
 
@@ -207,6 +219,18 @@ test('SQS gets no forbidden subject from the queue of a shared subscription', as
   }
   assert.match(await receiveAs('ann').catch(String), /AccessDenied/)
   assert.is(await receiveAs('boss'), 'secret')
+})
+
+test("taking another user's session needs the permissions for its shared subscriptions", async ({ use }) => {
+  const { as, publish, peer } = await plantOf(use)
+  const boss = await as('boss', durable('panel'))
+  await boss.subscribe(share)
+  await boss.disconnect()
+  await publish()
+  await peer.users.setRights('ann', '/', { configure: '', write: '', read: '.*' })
+  assert.is((await as('ann', durable('panel'))).connack.reasonCode, 0x87)
+  await peer.users.setRights('ann', '/', { configure: '^.share/', write: '^.share/', read: '.*' })
+  assert.is((await (await as('ann', durable('panel'))).take(2)).length, 2)
 })
 
 test.run()
