@@ -61,12 +61,8 @@ export class ScopeLogs {
     this.#guard = guard
   }
 
-  may(name: string, right: Wanted): boolean {
-    return may(this.#guard, right, name)
-  }
-
   require(name: string, right: Wanted): void {
-    if (!this.may(name, right)) throw this.#guard.refusal('forbidden', 'log', name)
+    if (!may(this.#guard, right, name)) throw this.#guard.refusal('forbidden', 'log', name)
   }
 
   find(name: string, right: Wanted): BrokerLog | undefined {

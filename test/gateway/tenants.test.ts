@@ -222,6 +222,8 @@ test(
     assert.is(await alice(`POST ${permissions}/carol`, ['produce']), 204)
     assert.equal((await alice(`GET ${permissions}`)).carol, ['produce'])
     const client = await pulsarOf('carol')
+    assert.is(await codeOf(client.producer(topic)), 'AuthorizationError')
+    assert.is(await alice('POST namespaces/acme/shop/autoTopicCreation', { allowAutoTopicCreation: true }), 204)
     await (await client.producer(topic)).send('allowed')
     assert.is(await codeOf(client.consumer(topic, 's')), 'AuthorizationError')
     assert.is((await carol('GET persistent/acme/shop/t/stats')).msgInCounter, 1)

@@ -40,9 +40,6 @@ const nonPersistentSettings: LogStoredSettings = {
   ageBacklog: { action: 'evict' },
 }
 
-const createdByUse =
-  'The permission to use a topic also creates it, unless the peer is strict. Then creating needs configure, or a namespace whose policy autoTopicCreation allows it.'
-
 /** The topics that each server is creating. Many claims on one name would delay each other until they time out. */
 const creations = new WeakMap<Broker, Map<string, Promise<unknown>>>()
 
@@ -85,7 +82,7 @@ export class Topics {
     return log !== undefined && isPartitioned(log) ? log.partitions : 0
   }
 
-  /** As in Pulsar, the permission to use a topic is enough to create the topic, unless the peer is strict. */
+  /** Creating a missing topic needs `configure`, unless the namespace's policy `autoTopicCreation` allows it. */
   async open(topic: string, right: Right | 'see', { mayCreate = true } = {}): Promise<Topic> {
     const name = parseTopicName(topic)
     const scope = await this.#reach(name, right)
@@ -118,9 +115,7 @@ export class Topics {
     const usual = Object.keys(properties).length > 0 ? withPulsarSettings(bare, properties) : bare
     const settings = partitions > 0 ? withPulsarSettings(usual, { isPartitioned: true }) : usual
     const { logs } = this.#enter(name.namespace)
-    const isAllowed = logs.may(name.log, 'create') || pulsarSettingsOf(logs.defaults).autoCreation?.isAllowed
-    if (!isAllowed && !this.#broker.unmet.tolerate('Pulsar', 'allowAutoTopicCreation', createdByUse))
-      logs.require(name.log, 'create')
+    if (!pulsarSettingsOf(logs.defaults).autoCreation?.isAllowed) logs.require(name.log, 'create')
     const created = logs.create(name.log, { partitions: partitions || 1, replicas: 3, settings }, right)
     const forget = () => creating.delete(name.full)
     if (!creating.has(name.full)) creating.set(name.full, created.catch(awaitedElsewhere).then(forget))

@@ -99,7 +99,7 @@ test('a client certificate logs a user in, but not for a page of another origin'
   const { subject } = new X509Certificate(readFileSync(theirs.cert))
   const name = /CN=(.*)/.exec(subject)[1]
   await peer.users.add(name, { administrator: true })
-  await peer.users.setRights(name, '/', { write: '.*' })
+  await peer.users.setRights(name, '/', { configure: '.*', write: '.*' })
   const { address } = use(await servePulsarAdmin({ peer, listen: '127.0.0.1:0', tls: { ...ours, ca: theirs.cert } }))
   const [ca, own] = [readFileSync(ours.cert), { cert: readFileSync(theirs.cert), key: readFileSync(theirs.key) }]
   const upgrade = {

@@ -33,7 +33,7 @@ export async function benchOf({ use }) {
   const [open, locked] = [await peerOf(use), await peerOf(use)]
   await locked.users.add('root', { password: 'secret', administrator: true })
   await locked.users.add('ann', { password: 'secret' })
-  await locked.users.setRights('ann', '/', { read: '.*', write: '.*' })
+  await locked.users.setRights('ann', '/', { configure: '.*', read: '.*', write: '.*' })
   return { ...(await servedOn(use, open)), locked: await servedOn(use, locked, 'root:secret') }
 }
 

@@ -175,7 +175,10 @@ testEffects(test, policies, benchOf, {
   permissions: [
     ['produce'],
     inNamespace(
-      async ({ connect, topic }) => codeOf((await connect({ token: 'ann:secret' })).producer(topic)),
+      async ({ admin, connect, topic }) => {
+        await admin(`PUT ${pathOf(topic)}`)
+        return codeOf((await connect({ token: 'ann:secret' })).producer(topic))
+      },
       ({ locked }) => locked,
     ),
     'none',
