@@ -201,8 +201,7 @@ export class Destinations {
   #exchangeOf({ exchange: name, routes, isExempt }: Envelope): TopicName | undefined {
     const guard = this.#guard
     if (name === undefined) {
-      if (!guard.maySend({ exchange: undefined, routes }))
-        throw guard.refusal('forbidden', 'exchange', defaultExchangeName)
+      if (!guard.maySend({ exchange: undefined, routes })) throw guard.denial('write', 'exchange', defaultExchangeName)
       return undefined
     }
     guard.require('write', 'exchange', name)

@@ -2,6 +2,7 @@
  * The reasons why the broker refuses an operation. Each gateway translates the reason into an error of its protocol.
  */
 import { type Expected, sendErrors } from '../base/tasks.ts'
+import type { Right } from './permissions.ts'
 
 export type Refusal =
   | 'forbidden'
@@ -21,6 +22,8 @@ export interface Subject {
   readonly kind: 'queue' | 'exchange' | 'namespace' | 'log' | 'group' | 'transaction' | 'subject' | 'storage' | 'topic'
   readonly namespace: string
   readonly name: string
+  /** Set if the refusal is due to one permission that the user lacks on this name. */
+  readonly missing?: { readonly right: Right; readonly user: string }
 }
 
 export class BrokerError extends Error {

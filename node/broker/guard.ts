@@ -44,7 +44,7 @@ export class Guard {
   }
 
   require(right: Right, kind: Subject['kind'], name: string): void {
-    if (!this.may(right, name)) throw this.refusal('forbidden', kind, name)
+    if (!this.may(right, name)) throw this.denial(right, kind, name)
   }
 
   /** For requests that can reach names that they do not spell out. */
@@ -72,6 +72,11 @@ export class Guard {
   /** Call this before storing a client's message. */
   requireStorage(): void {
     this.#usage?.requireStorage(this.namespace)
+  }
+
+  denial(right: Right, kind: Subject['kind'], name: string): BrokerError {
+    const missing = { right, user: this.user.name }
+    return new BrokerError('forbidden', { kind, namespace: this.namespace, name, missing })
   }
 
   refusal(refusal: Refusal, kind: Subject['kind'], name: string): BrokerError {
@@ -105,5 +110,5 @@ export function requireRoutes(
   if (user.isUnrestricted || routing.settings(exchange)?.type !== 'topic') return
   for (const route of routes)
     if (!parameters.mayRoute(right, [user.name, namespace, routing.nameOf(exchange)], route))
-      throw guard.refusal('forbidden', 'topic', route)
+      throw guard.denial(right, 'topic', route)
 }

@@ -203,7 +203,7 @@ export class QueueCatalog {
     this.#guard.require('configure', 'queue', name)
     const route = deadLetterRouteOf(rules)
     if (route === undefined || hasFixedDeadLetter) return
-    if (!this.#guard.mayRedirect(name)) throw this.#guard.refusal('forbidden', 'queue', name)
+    if (!this.#guard.mayRedirect(name)) throw this.#guard.denial('read', 'queue', name)
     this.#guard.require(
       'write',
       'exchange',

@@ -103,7 +103,7 @@ export class BrokerQueue {
     if (delivery === undefined || (this.#guard.may('read', this.name) && this.#mayRead(delivery.headers)))
       return delivery
     delivery.returnUnused()
-    throw this.#guard.refusal('forbidden', 'queue', this.name)
+    throw this.#guard.denial('read', 'queue', this.name)
   }
 
   /**

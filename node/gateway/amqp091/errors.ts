@@ -52,10 +52,12 @@ export function amqpErrorOf(error: unknown): AmqpError {
   return new AmqpError('INTERNAL_ERROR', message)
 }
 
-function refusalOf({ refusal, subject: { kind, name, namespace } }: BrokerError): AmqpError {
+function refusalOf({ refusal, subject: { kind, name, namespace, missing } }: BrokerError): AmqpError {
   const what = `${kind} '${name}' in vhost '${namespace}'`
   switch (refusal) {
     case 'forbidden':
+      if (missing !== undefined)
+        return new AmqpError('ACCESS_REFUSED', `${missing.right} access to ${what} refused for user '${missing.user}'`)
       return kind === 'namespace'
         ? new AmqpError('NOT_ALLOWED', `access to vhost '${namespace}' refused`)
         : new AmqpError('ACCESS_REFUSED', `access to ${what} refused`)

@@ -50,7 +50,9 @@ export function jmsErrorOf(cause: unknown): JmsError {
   if (cause instanceof JmsError) return cause
   if (cause instanceof BrokerError) {
     const [reason, sentence] = refusals[cause.refusal]
-    return new JmsError(reason, `${cause.subject.kind} ${cause.subject.name} ${sentence}`, { cause })
+    const { kind, name, missing } = cause.subject
+    const advice = missing === undefined ? '' : `: ${missing.user} needs the permission ${missing.right}`
+    return new JmsError(reason, `${kind} ${name} ${sentence}${advice}`, { cause })
   }
   return new JmsError(reasonFor(cause), reasonOf(cause), { cause })
 }
