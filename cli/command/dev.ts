@@ -101,12 +101,16 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
     starting.catch((error) => Promise.reject(explained(error))),
     stop,
   )
+  const isExposed = bind !== undefined && !/^(127\.|::1$)/.test(bind)
   try {
-    if (json) await writeJson({ ...(await readyOf(cluster)), seed })
-    else greet(cluster, command.length === 0 && token === undefined)
+    const shown = shownOf(cluster, { json, isExposed, hasToken: token !== undefined, hasCommand: command.length > 0 })
+    if (json) await writeJson({ ...(await readyOf(cluster)), ...shown, seed })
+    else greet(shown.env, shown.page)
+    if (isExposed && !json)
+      note('For commands, or a console beyond loopback, start with GRAPEVINE_TOKEN. `grapevine open` creates a link.')
     for (const warning of cluster.warnings) tell(warning)
     if (chaos?.length && !json) tell(`chaos is on: repeat this run with --seed ${seed}`)
-    if (bind !== undefined && !/^(127\.|::1$)/.test(bind))
+    if (isExposed)
       tell(`${paint('yellow', 'no login')} on ${bind}: anybody on the network can read, send and delete messages`)
     flushCompileCache()
     if (command.length === 0) await aborted(stop)
@@ -116,20 +120,30 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
   }
 }
 
-async function readyOf({ members, env, link }: DevCluster): Promise<object> {
+/** Chooses the link and variables to print. The `ready` event is a program's only way to learn a generated token. */
+export function shownOf(
+  { env, link }: DevCluster,
+  run: { json: boolean | undefined; isExposed: boolean; hasToken: boolean; hasCommand: boolean },
+): { page: string; env: DevCluster['env'] } {
+  if (!run.hasToken && (run.json || !(run.hasCommand || run.isExposed))) return { page: link(), env }
+  const { GRAPEVINE_TOKEN: _, ...others } = env
+  return { page: link({ anywhere: !run.isExposed }), env: others }
+}
+
+async function readyOf({ members }: DevCluster): Promise<object> {
   const peers = await Promise.all(
     members.map(async ({ peer, ...member }) => {
       const { id, data } = await peer.status()
       return { id, data, ...member }
     }),
   )
-  return { event: 'ready', pid: process.pid, ...peers[0], page: link(), env, peers }
+  return { event: 'ready', pid: process.pid, ...peers[0], peers }
 }
 
-function greet({ env, link }: DevCluster, showsToken: boolean): void {
+function greet(env: DevCluster['env'], page: string): void {
   note(paint('green', 'Grapevine is ready.'))
-  const shown = Object.entries(env).filter(([name]) => showsToken || name !== 'GRAPEVINE_TOKEN')
-  for (const [name, value] of [...shown, ['console', paint('cyan', link())]]) note(`  ${name?.padEnd(24)} ${value}`)
+  for (const [name, value] of Object.entries({ ...env, console: paint('cyan', page) }))
+    note(`  ${name.padEnd(24)} ${value}`)
 }
 
 const restartMs = 10_000

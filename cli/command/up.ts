@@ -8,6 +8,7 @@ import {
   decodeInvite,
   type Gateway,
   GrapevineError,
+  isError,
   type Monitor,
   type Peer,
   type PeerEvent,
@@ -366,9 +367,17 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     return last?.isAlive === true && last.pid !== process.pid
   }
   return started(
-    retryWhileInUse(() => createPeer(settings), stop, isHopeless),
+    retryWhileInUse(() => createPeer(settings).catch(withFlags), stop, isHopeless),
     stop,
   )
+}
+
+/** Rethrows the error. A refusal of `production` names JavaScript options, which become flags. */
+function withFlags(error: unknown): never {
+  if (!isError(error, 'InvalidOption') || error.data.option !== 'production') throw error
+  const flagOf = (name: string) => `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`
+  const sentence = error.message.replace(/(?:^option )?`(\w+)`/g, (_, name) => flagOf(name))
+  throw new GrapevineError('InvalidOption', sentence, error.data, error)
 }
 
 async function follow(events: AsyncIterable<PeerEvent>, json: boolean, onRemoved: () => void): Promise<void> {

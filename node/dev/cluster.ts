@@ -33,8 +33,8 @@ export interface DevCluster extends AsyncDisposable {
   readonly members: readonly { peer: Peer; serves: Readonly<Record<string, string>>; api: string }[]
   /** One sentence for each part of the definitions that has no effect. */
   readonly warnings: readonly string[]
-  /** Returns a link to the web console. The link works once. */
-  link(): string
+  /** Returns a link to the web console. The link works once, and with `anywhere: false` only over loopback. */
+  link(options?: { anywhere?: boolean }): string
   /** Deletes everything that clients have created. Their connections stay open, except for MQTT's sessions. */
   reset(): Promise<void>
   /** Makes a fault strike on its next occasion. Throws `InvalidOption` without the option `chaos`. */
@@ -111,7 +111,7 @@ class Cluster implements DevCluster {
   }
 
   // The cluster admits anybody, and a browser reaches a container from another address.
-  readonly link = (): string => this.#members[0]?.gateway?.link({ anywhere: true }) ?? ''
+  readonly link = ({ anywhere = true } = {}): string => this.#members[0]?.gateway?.link({ anywhere }) ?? ''
 
   readonly reset = (): Promise<void> =>
     this.#inTurn(async () => {

@@ -4,11 +4,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { shownTokenOf } from '../../cli/api.ts'
+import { shownOf } from '../../cli/command/dev.ts'
 import { readConfig } from '../../cli/config/file.ts'
 import { applyAtStart, readDefinitions } from '../../cli/definitions.ts'
 import { grapevine } from '../../cli/program.ts'
 import { backlogFindings } from '../../node/base/diagnosis/backlog.ts'
 import { connectPeer, createPeer, encodeInvite } from '../../node/index.ts'
+import { startCluster } from '../../node/testing.ts'
 import { parseScenario } from '../../sim/scenario/scenario.ts'
 import { outcomeOf } from '../gateway/guard/tools.ts'
 import { peerOf } from '../helper/mesh.ts'
@@ -104,6 +106,39 @@ test('errors and the greeting hold no secret', async ({ use }) => {
   assert.not.match(shownTokenOf({ token: 'hidden', remote: 'https://peer' }), 'hidden')
   process.env = { GRAPEVINE_TOKEN: 'hidden' }
   assert.not.match(shownTokenOf({ token: 'hidden' }), 'hidden')
+})
+
+test('dev logs no token that was given, and no login that works from another machine', async ({ use }) => {
+  const cluster = use(await startCluster({ serve: ['mqtt'] }))
+  const headers = { 'content-type': 'application/json', 'x-forwarded-for': '192.0.2.1' }
+  for (const [run, showsToken, remoteStatus] of [
+    [{}, true, 200],
+    [{ isExposed: true }, false, 401],
+    [{ isExposed: true, json: true }, true, 200],
+    [{ isExposed: true, json: true, hasToken: true }, false, 401],
+  ]) {
+    const { env, page } = shownOf(cluster, run)
+    const body = JSON.stringify({ word: page.split('#')[1] })
+    const { status } = await fetch(new URL('/v1/session', page), { method: 'POST', headers, body })
+    assert.equal(['GRAPEVINE_TOKEN' in env, status], [showsToken, remoteStatus], JSON.stringify(run))
+  }
+})
+
+test('the refusals of --production name flags', async ({ use, dir }) => {
+  // `up` leaves its signal handlers behind.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    const count = process.listenerCount(signal)
+    use(() =>
+      process
+        .listeners(signal)
+        .slice(count)
+        .map((listener) => process.off(signal, listener)),
+    )
+  }
+  const up = (...more) =>
+    outcomeOf(grapevine().parseAsync(['up', '--production', '--data', dir(), ...more], { from: 'user' }))
+  assert.match(await up('--mesh', ''), ': --production needs a cluster secret: set --mesh,')
+  assert.match(await up('--mesh', 'ours', '--no-never-alone'), ': --production turns on --never-alone:')
 })
 
 test.run()
