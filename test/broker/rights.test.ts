@@ -69,4 +69,22 @@ test('no name reaches another namespace or a topic of the core', () =>
     assert.is((await secret.counts('plans')).ready, 0)
   }))
 
+test('a take and a browser deliver nothing if the permission ends while they wait', () =>
+  withMesh(1, async ({ hosts: [host] }) => {
+    let isPermitted = true
+    const ann = clientOf(host, { user: { ...user, may: () => isPermitted } })
+    await ann.declare('jobs', 'durable')
+    await ann.send('jobs', ['x'])
+    for (const read of [(queue) => queue.take(), (queue) => Array.fromAsync(queue.browse())]) {
+      const revoked = ann.withQueue('jobs', (queue) => {
+        const reading = read(queue)
+        isPermitted = false
+        return reading
+      })
+      assert.is(await refusalOf(revoked), 'forbidden')
+      isPermitted = true
+    }
+    assert.is((await ann.takeAll('jobs')).length, 1)
+  }))
+
 test.run()

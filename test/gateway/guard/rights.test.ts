@@ -1,3 +1,4 @@
+import { connect as connectAmqp } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
 import { unpackHeaders } from '../../../node/base/wire/pack.ts'
@@ -8,6 +9,7 @@ import { eventsOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { PulsarClient } from '../pulsar/client.ts'
+import { StompClient } from '../stomp/client.ts'
 import { amazonOf, arnOf, ask, everything, outcomeOf, queueNamesOf, redriveTo, start } from './tools.ts'
 
 const test = suite('gateway/guard/rights')
@@ -64,8 +66,8 @@ test('dead letters and alternate exchanges cannot carry away what the user may n
     assert.match((await post('ann', path, body)).text, 'needs the permission read', path)
 })
 
-test('a strict peer creates a Pulsar topic on first use only with the permission configure', async ({ use }) => {
-  const { listen } = await start(use, { ann: { ...own, write: '.*' } }, {}, { strict: true })
+test('a Pulsar topic is created on first use only with the permission configure', async ({ use }) => {
+  const { listen } = await start(use, { ann: { ...own, write: '.*' } })
   const client = await PulsarClient.open(use, (await listen('pulsar')).address, { token: 'ann:secret' })
   assert.match(await outcomeOf(client.producer('news')), 'AuthorizationError')
   await client.producer('ann-news')
@@ -222,6 +224,62 @@ test("a user neither resumes nor deletes another user's MQTT session on forbidde
   const again = await connect('bob')
   use(() => again.endAsync())
   assert.ok(again.connackPacket.sessionPresent)
+})
+
+test("a client's send creates a queue only with the permission and within the quota", async ({ use }) => {
+  const { peer, gateway } = await start(use, { ann: { ...own, write: '.*' } }, jobs)
+  const client = use(await connectPeer({ api: gateway.address, user: 'ann', password: 'secret' }))
+  await peer.users.setQuota('/', { maxQueues: 1 })
+  for (const [name, why] of Object.entries({ other: 'permission configure', 'ann-new': 'quota' })) {
+    const send = () => outcomeOf(client.queue(name).send(0))
+    for (const outcome of [...(await Promise.all([send(), send()])), await send()]) assert.match(outcome, why)
+    assert.not.ok((await peer.topics()).some((topic) => topic.name === name))
+  }
+  await peer.queue('jobs').delete()
+  await peer.queue('ann-new').send(0)
+  await peer.queue('ann-new').delete()
+  await client.queue('ann-new').send(1)
+  assert.equal(await queueNamesOf(peer), ['ann-new'])
+})
+
+test("a client's send applies or refuses deadLetter, keeps its order, and finishes in a drain", async ({ use }) => {
+  const { peer, gateway } = await start(use, { ann: { ...own, write: '.*' } })
+  const client = use(await connectPeer({ api: gateway.address, user: 'ann', password: 'secret' }))
+  await peer.queue('jobs', { deadLetter: 'failed' }).stats()
+  await client.queue('jobs', { deadLetter: 'failed' }).send(1)
+  assert.match(await outcomeOf(client.queue('jobs', { deadLetter: 'ann-dead' }).send(2)), 'permission configure')
+  const sent = [{ deadLetter: 'ann-dead' }, {}, {}].map((options, at) => client.queue('ann-jobs', options).send(at))
+  await client.drain()
+  await Promise.all([client.close(), ...sent])
+  const queue = peer.queue('ann-jobs')
+  assert.is((await queue.stats()).settings.deadLetter, 'ann-dead')
+  assert.is((await queue.browse()).map(({ value }) => value).join(), '0,1,2')
+})
+
+test('AMQP and STOMP name the missing permission', async ({ use }) => {
+  const { listen } = await start(use, { ann: { write: '.*' } }, jobs)
+  const amqp = await connectAmqp(`amqp://ann:secret@${(await listen('amqp')).address}`)
+  use(() => amqp.close())
+  const channel = (await amqp.createChannel()).on('error', () => {})
+  assert.match(await outcomeOf(channel.get('jobs')), "read access to queue 'jobs' in vhost '/' refused for user 'ann'")
+  const stomp = await StompClient.to(use, await listen('stomp'), { login: 'ann', passcode: 'secret' })
+  assert.match(await outcomeOf(stomp.ask('SEND', { destination: '/queue/new' })), 'ann needs the permission configure')
+})
+
+test('a move task fails when its user loses a permission, and leaves the remaining messages', async ({ use }) => {
+  const { peer, listen } = await start(use, { ann: own })
+  const { sqs } = amazonOf(use, await listen('sqs'), 'ann')
+  const [SourceArn, DestinationArn] = [arnOf('ann-dead'), arnOf('ann-jobs')]
+  await sqs.createQueue({ QueueName: 'ann-dead' })
+  await sqs.createQueue({ QueueName: 'ann-jobs', Attributes: redriveTo('ann-dead') })
+  await Promise.all(Array.from({ length: 30 }, (_, at) => peer.queue('ann-dead').send(at)))
+  await sqs.startMessageMoveTask({ SourceArn, DestinationArn, MaxNumberOfMessagesPerSecond: 1 })
+  await peer.users.setRights('ann', '/', { ...own, write: '' })
+  const task = await until(async () =>
+    (await sqs.listMessageMoveTasks({ SourceArn })).Results.find(({ Status }) => Status === 'FAILED'),
+  )
+  assert.match(task.FailureReason, 'AccessDenied')
+  assert.is((await peer.queue('ann-dead').browse()).length, 30 - task.ApproximateNumberOfMessagesMoved)
 })
 
 test.run()

@@ -1,8 +1,10 @@
 /** As at Amazon, a subscription outlives its queue. */
 import * as assert from 'uvu/assert'
+import { anybody } from '../../../node/broker/permissions.ts'
+import { brokerOf } from '../../../node/gateway/contract.ts'
 import { meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
-import { raw, servedBy } from './clients.ts'
+import { queueArnOf, raw, servedBy } from './clients.ts'
 
 const test = suite('sns')
 
@@ -52,6 +54,20 @@ test('a subscription ends with its topic', async ({ use }) => {
   await at.sns.deleteTopic(await subscribeAndDelete(at))
   await at.topic('orders')
   assert.equal((await at.sns.listSubscriptions({})).Subscriptions, [])
+})
+
+test('a subscription that 0.3.0 has stored delivers, and subscribing again does not double it', async ({ use }) => {
+  const at = await servedBy(use)
+  const TopicArn = await at.topic('orders')
+  await at.sqs.createQueue({ QueueName: 'jobs' })
+  const attributes = { RawMessageDelivery: { value: 'true', changedMs: 0 } }
+  const label = JSON.stringify({ 'sns-endpoint': queueArnOf('jobs'), user: '', attributes })
+  const { exchanges } = brokerOf(at.peer, 'sqs').enter(anybody, '/')
+  await exchanges.linkQueue('bind', 'jobs', 'orders', { route: 'id', match: 'any', label })
+  await at.sns.publish({ TopicArn, Message: 'first' })
+  assert.is(await at.subscribe(TopicArn, 'jobs', raw), `${TopicArn}:id`)
+  await at.sns.publish({ TopicArn, Message: 'second' })
+  assert.equal((await at.bodies('jobs', 2)).sort(), ['first', 'second'])
 })
 
 test.run()
