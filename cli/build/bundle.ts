@@ -112,6 +112,18 @@ const optimiseLate: Plugin = {
     name === 'cli/main' ? code.replace(/(for-maglev|after-ic-update)=\d+/g, '$1=1000') : null,
 }
 
+const shortLifeFlags = '--semi-space-growth-factor=32 --no-parallel-scavenge --invocation-count-for-maglev=5000'
+
+/** A test's command lives for half a second. With fewer collections and less optimising, it costs a sixth less. */
+const startCheaply: Plugin = {
+  name: 'start-cheaply',
+  renderChunk(code, { name }) {
+    if (name !== 'cli/main') return null
+    const setting = `if (!["up", "__bench", "sim"].includes(process.argv[2])) setFlagsFromString("${shortLifeFlags}");`
+    return code.replace('setFlagsFromString(', `${setting}\n$&`)
+  },
+}
+
 /**
  * Writes the package for tests, and returns its folder. Each state of the source has one, so that a run whose source
  * was edited meanwhile goes on with what it began with.
@@ -121,7 +133,7 @@ export async function writePackage(cache: string): Promise<string> {
     if (statSync(old).mtimeMs < Date.now() - keptMs) rmSync(dirname(old), { recursive: true, force: true })
   const files = await bundle(
     { folder: join(cache, 'package'), home: root, extension: '.ts' },
-    { plugins: [optimiseLate] },
+    { plugins: [optimiseLate, startCheaply] },
   )
   const code = files.map((file) => (file.type === 'chunk' ? file.code : '')).join('')
   const folder = join(cache, `package-${hash('sha256', code).slice(0, 16)}`)

@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import type { FriendStatus } from '../../node/base/types.ts'
+import { compileCacheOf } from '../../sim/real/command.ts'
 import { linesOf, main } from '../helper/process.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -21,7 +22,7 @@ async function peerOn(host: NetworkHost, { use, dir }: TestTools, listen = '/ip4
   const env = { ...process.env, XDG_RUNTIME_DIR: runtime, TMPDIR: root, GRAPEVINE_MESH: 'hosts' }
   const start = (args: string[]) => {
     const command = [process.execPath, main, ...args, '--data', join(root, 'data')]
-    const child = host.spawn(command, { env, stdio: ['pipe', 'pipe', 'pipe'] })
+    const child = host.spawn(command, { env: { ...env, ...compileCacheOf(args[0]) }, stdio: ['pipe', 'pipe', 'pipe'] })
     return watch(use, child)
   }
   const run = async (args: string[], stdin = '') => {

@@ -85,7 +85,10 @@ export class Host {
 
   /** Runs a command against this host's peer. Rejects if the command fails. */
   async command(args: readonly string[]): Promise<void> {
-    const child = this.#start([process.execPath, commandScript, ...args, '--data', join(this.#root, 'data')])
+    const child = this.#start(
+      [process.execPath, commandScript, ...args, '--data', join(this.#root, 'data')],
+      compileCacheOf(args[0]),
+    )
     child.stdout?.resume()
     const [code] = await once(child, 'close')
     if (code !== 0) throw new Error(`${args.join(' ')} failed: ${readFileSync(join(this.#root, 'errors'), 'utf8')}`)
