@@ -5,10 +5,13 @@ import axe, { type RunOptions } from 'axe-core'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 import type { TestTools } from './suite.ts'
 
+/** The headless shell comes first, because it starts with much less CPU time. */
+const names = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome']
+
 /** Undefined where none is installed. */
 export const executablePath = (process.env.PATH ?? '')
   .split(delimiter)
-  .flatMap((folder) => ['chromium', 'chromium-browser', 'google-chrome'].map((name) => join(folder, name)))
+  .flatMap((folder) => names.map((name) => join(folder, name)))
   .find((path) => existsSync(path))
 
 export async function startBrowser(use: TestTools['use']): Promise<Browser> {
