@@ -45,6 +45,9 @@ export interface Received {
   refuse(): Promise<void>
 }
 
+/** CI has the short runs under load for these protocols. A release has them for the others. */
+const loadedInCi = ['amqp', 'sqs']
+const visitsShort = 200
 const patient = { deadlineMs: 240_000 }
 /** Collects garbage on a signal, so that memory can be compared. */
 const collecting = ['--expose-gc', '--import', 'data:text/javascript,process.on("SIGUSR2",()=>gc())']
@@ -128,7 +131,9 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
     patient,
   )
 
-  for (const [part, kills] of sizes(test, 1, 10 * effort))
+  const underLoad = loadedInCi.includes(adapter.name) ? test : test.release
+
+  for (const [part, kills] of sizes(underLoad, 1, 10 * effort))
     part(
       `${adapter.name}: when the peer is killed (kills: ${kills}), each accepted message is handled, and twice only what was in flight`,
       async (tools) => {
@@ -218,7 +223,7 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
     patient,
   )
 
-  for (const [part, visits] of sizes(test, 200, 10_000 * effort))
+  for (const [part, visits] of sizes(underLoad, visitsShort, 10_000 * effort))
     part(
       `${adapter.name}: ${visits} connections that were opened and closed leave nothing behind`,
       async (tools) => {
@@ -239,7 +244,7 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
         // Fails if a connection leaves 1 KB. The noise of the heap hides that in a short run, which counts only sockets.
         const isClean = async () => {
           const { files, usedBytes } = await memoryOf(peer)
-          return files <= before.files + 2 && (part === test || usedBytes < before.usedBytes + visits * 800)
+          return files <= before.files + 2 && (visits === visitsShort || usedBytes < before.usedBytes + visits * 800)
         }
         await until(isClean, 20_000, 'sockets and memory are free again')
         for (const { connections, clients } of (await peer.status()).serves ?? [])

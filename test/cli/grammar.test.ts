@@ -1,7 +1,7 @@
 /** `grapevine NOUN VERB` on a cluster of three peers: an object is created on one, shown on the next, deleted on the third. */
 import * as assert from 'uvu/assert'
 import { Neighbourhood, ok, type PeerProcess } from '../helper/process.ts'
-import { suite } from '../helper/suite.ts'
+import { shares, suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 
 const test = suite('cli grammar')
@@ -86,31 +86,33 @@ async function check([first, second, third]: PeerProcess[], each: Case): Promise
   assert.not((await listed(first, noun)).includes(name), `asking for ${noun} ${names} has created it again`)
 }
 
-test(
-  'every noun answers list, show, create and delete with --json, through any peer',
-  async (tools) => {
-    const here = new Neighbourhood(tools)
-    const first = await here.up('one', ['--no-discovery', '--name', 'one'])
-    const second = await here.up('two', ['--no-discovery', '--name', 'two', '--join', first.addresses[0]])
-    // The third peer is started with the command that `peer create` prints.
-    const { command } = await json(first, 'peer create three')
-    const [, name, invite] = /^grapevine up --name (\S+) --data three --join '?([^\s']+)'?$/.exec(command) ?? []
-    const third = await here.up('three', ['--no-discovery', '--name', name, '--join', invite])
-    const peers = [first, second, third]
-    for (const peer of peers) await until(async () => (await peer.client.peers()).length === 3, 30_000, 'three members')
-    await first.client.log('accounts').create()
-    await first.client.log('accounts').append(1)
+for (const [part, share] of shares(test, cases, 3))
+  part(
+    `${share.map(({ noun }) => noun).join(', ')} and peer answer list, show, create and delete with --json, through any peer`,
+    async (tools) => {
+      const here = new Neighbourhood(tools)
+      const first = await here.up('one', ['--no-discovery', '--name', 'one'])
+      const second = await here.up('two', ['--no-discovery', '--name', 'two', '--join', first.addresses[0]])
+      // The third peer is started with the command that `peer create` prints.
+      const { command } = await json(first, 'peer create three')
+      const [, name, invite] = /^grapevine up --name (\S+) --data three --join '?([^\s']+)'?$/.exec(command) ?? []
+      const third = await here.up('three', ['--no-discovery', '--name', name, '--join', invite])
+      const peers = [first, second, third]
+      for (const peer of peers)
+        await until(async () => (await peer.client.peers()).length === 3, 30_000, 'three members')
+      await first.client.log('accounts').create()
+      await first.client.log('accounts').append(1)
 
-    for (const [at, each] of cases.entries()) await check([...peers.slice(at % 3), ...peers.slice(0, at % 3)], each)
+      for (const [at, each] of share.entries()) await check([...peers.slice(at % 3), ...peers.slice(0, at % 3)], each)
 
-    assert.equal((await listed(second, 'peer')).sort(), ['one', 'three', 'two'])
-    const shown = await json(second, 'peer show three')
-    assert.equal([shown.id, shown.state, shown.addresses], [third.id, 'running', third.addresses])
-    assert.equal(await json(first, 'peer delete three'), { deleted: third.id })
-    for (const verb of ['show', 'delete']) assert.is((await run(first, `peer ${verb} three`)).code, 2)
-    assert.equal((await listed(first, 'peer')).sort(), ['one', 'two'])
-  },
-  { deadlineMs: 600_000 },
-)
+      assert.equal((await listed(second, 'peer')).sort(), ['one', 'three', 'two'])
+      const shown = await json(second, 'peer show three')
+      assert.equal([shown.id, shown.state, shown.addresses], [third.id, 'running', third.addresses])
+      assert.equal(await json(first, 'peer delete three'), { deleted: third.id })
+      for (const verb of ['show', 'delete']) assert.is((await run(first, `peer ${verb} three`)).code, 2)
+      assert.equal((await listed(first, 'peer')).sort(), ['one', 'two'])
+    },
+    { deadlineMs: 600_000 },
+  )
 
 test.run()

@@ -17,7 +17,7 @@ export function browserSuite(title: string): Suite {
 }
 
 export const wide = { width: 1_280, height: 900 }
-export const phone = { width: 390, height: 800 }
+const phone = { width: 390, height: 800 }
 export const looks = [
   { colorScheme: 'light', viewport: wide },
   { colorScheme: 'dark', viewport: phone },

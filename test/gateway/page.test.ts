@@ -2,10 +2,10 @@
 import * as assert from 'uvu/assert'
 import type { Peer } from '../../node/base/types.ts'
 import { barriers } from '../helper/browser.ts'
-import { sizes } from '../helper/suite.ts'
+import { sizes, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { temporaryOf } from '../messaging/queue/temporary-queues.ts'
-import { browserSuite, button, looks, markup, open, phone, said, wide } from './console.ts'
+import { browserSuite, button, looks, markup, open, said } from './console.ts'
 import { endpointOf, queueIn } from './sqs/endpoint.ts'
 
 const test = browserSuite('gateway/page')
@@ -268,7 +268,7 @@ test('topics, groups, subscriptions and queues are created, set and deleted', as
   assert.equal(wrong, [])
 })
 
-test('every view can be read by everybody, in both themes, and nothing is wider than a phone', async (tools) => {
+async function checkViews(tools: TestTools, { colorScheme, viewport }: (typeof looks)[number]): Promise<void> {
   const { peers, page, wrong, go } = await open(tools)
   const [here] = peers as [Peer]
   await here.topic('a-topic-with-a-rather-long-name.in-three.levels').publish({ text: 'word '.repeat(100) })
@@ -324,19 +324,23 @@ test('every view can be read by everybody, in both themes, and nothing is wider 
     events: 'Events',
     settings: 'Settings',
   }
-  for (const colorScheme of ['light', 'dark'] as const) {
-    await page.emulateMedia({ colorScheme })
-    await page.setViewportSize(colorScheme === 'light' ? wide : phone)
-    for (const [view, heading] of Object.entries(views)) {
-      await go(view)
-      await page.getByRole('heading', { name: heading, exact: true }).waitFor()
-      assert.equal(await barriers(page), [], `${view}, ${colorScheme}`)
-      const spare = await page.evaluate(() => innerWidth - document.documentElement.scrollWidth)
-      assert.ok(spare >= 0, `${view} is ${-spare} too wide`)
-    }
+  await page.emulateMedia({ colorScheme })
+  await page.setViewportSize(viewport)
+  for (const [view, heading] of Object.entries(views)) {
+    await go(view)
+    await page.getByRole('heading', { name: heading, exact: true }).waitFor()
+    assert.equal(await barriers(page), [], `${view}, ${colorScheme}`)
+    const spare = await page.evaluate(() => innerWidth - document.documentElement.scrollWidth)
+    assert.ok(spare >= 0, `${view} is ${-spare} too wide`)
   }
   assert.equal(wrong, [])
-})
+}
+
+// CI has the phone, on which a view is most likely to be too wide.
+for (const [part, look] of sizes(test, looks[1], looks[0]))
+  part(`every view can be read by everybody, and fits: ${look.colorScheme}, ${look.viewport.width} wide`, (tools) =>
+    checkViews(tools, look),
+  )
 
 test('what happened before the page was opened is told in words', async (tools) => {
   const { peers, page, go } = await open(tools)

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert'
 import { Host } from '../../sim/real/hosts/host.ts'
 import { whyNoRouters, withNft } from '../../sim/real/hosts/internet.ts'
 import { overTls } from '../client/kafka/cluster.ts'
-import { sizes, suite } from '../helper/suite.ts'
+import { suite } from '../helper/suite.ts'
 import { Networks } from './network.ts'
 import { TrafficLedger } from './queue-traffic.ts'
 import { addresses, reach } from './three-hosts.ts'
@@ -92,8 +92,8 @@ async function run(tools, turns: number): Promise<void> {
   assert.equal(ledger.wrong, [])
 }
 
-for (const [part, turns] of sizes(test, 1, turnsMax))
-  if (reason !== undefined) part.skip(name, reason)
-  else part(`${name} (faults: ${turns})`, (tools) => run(tools, turns), { deadlineMs: 60_000 * turnsMax })
+for (const turns of [1, turnsMax])
+  if (reason !== undefined) test.skip(name, reason)
+  else test(`${name} (faults: ${turns})`, (tools) => run(tools, turns), { deadlineMs: 60_000 * turnsMax })
 
 test.run()

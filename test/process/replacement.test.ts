@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { linesOf, Neighbourhood, ok } from '../helper/process.ts'
-import { sizes, suite } from '../helper/suite.ts'
+import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 
 const test = suite('process')
@@ -40,8 +40,8 @@ const full = {
   removed: ['run', 'itself', 'run', 'run'],
 }
 
-for (const [part, { story, replaced, added, removed }] of sizes(test, short, full))
-  part(
+for (const { story, replaced, added, removed } of [short, full])
+  test.release(
     `nothing confirmed is lost while ${story} shrinks to one`,
     async (tools) => {
       const here = new Neighbourhood(tools)

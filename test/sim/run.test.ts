@@ -10,8 +10,10 @@ import { passing, patient, testPlan, testRegressions, testSeeds } from './seeds.
 const test = suite('sim')
 
 // `workloads.test.ts` gives CI a short run of each workload.
-testSeeds(test, { allFaults: [0, 4], deletions: [0, 2] })
+testSeeds(test, { allFaults: [0, 2], deletions: [0, 1] })
 testSeeds(test.release, {
+  allFaults: [2, 4],
+  deletions: [1, 2],
   focus: [1, 2],
   gateways: [1, 2],
   kafka: [1, 2],
@@ -39,7 +41,7 @@ testPlan(
 testRegressions(test, { isSoak: false })
 
 for (const [at, kind] of (['queue', 'fifo', 'request'] as const).entries())
-  test(
+  test.release(
     `no violation, and work is done: ${kind}`,
     async () => {
       let done = 0

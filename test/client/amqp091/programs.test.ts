@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as assert from 'uvu/assert'
 import { endpointOf } from '../../gateway/amqp091/endpoint.ts'
-import { suite } from '../../helper/suite.ts'
+import { isRun, type Suite, suite } from '../../helper/suite.ts'
 
 const test = suite('client')
 const run = promisify(execFile)
@@ -12,6 +12,7 @@ const run = promisify(execFile)
 type Command = [command: string, ...args: string[]]
 
 interface Program {
+  part?: Suite
   /** Succeeds if the program can run here. */
   needs: Command
   missing: string
@@ -46,6 +47,8 @@ const tutorials = [
 const programs: Record<string, Program> = {
   'tutorials with pika': { ...withPika, command: ['python3', place('tutorials.py')], prints: tutorials },
   'tutorials with Go': {
+    // Compiling the client takes much longer than the test.
+    part: test.release,
     needs: ['go', 'mod', 'download', '-C', place('go')],
     missing: 'Go is not here, or cannot fetch the client',
     command: ['go', 'run', '-C', place('go'), '.'],
@@ -81,17 +84,18 @@ const works = ([command, ...args]: Command) =>
     () => true,
     () => false,
   )
-const here = await Promise.all(
-  Object.entries(programs).map(async ([name, program]) => {
-    if (await works(program.needs)) return [{ name, ...program }]
-    test.skip(name, program.missing)
+const runnable = await Promise.all(
+  Object.entries(programs).map(async ([name, { part = test, ...program }]) => {
+    if (!isRun(part)) return []
+    if (await works(program.needs)) return [{ name, part, ...program }]
+    part.skip(name, program.missing)
     return []
   }),
 ).then((found) => found.flat())
 
-if (here.length > 0)
-  test(
-    'programs in other languages print what they do with RabbitMQ',
+for (const [part, here] of Map.groupBy(runnable, ({ part }) => part))
+  part(
+    `programs in ${part === test ? 'Python and Java' : 'Go'} print what they do with RabbitMQ`,
     async ({ use }) => {
       const { server } = await endpointOf(use)
       const printed = await Promise.all(

@@ -56,18 +56,16 @@ for (const [part, version] of sizes(test, 6, 5))
     },
   )
 
-for (const [part, version, kills] of [
-  [test, 6, 1],
-  [test.release, 6, 3],
-  [test.release, 5, 3],
-] as const) {
+for (const { version, kills, backlogMax } of [
+  { version: 6, kills: 1, backlogMax: 50 },
+  { version: 6, kills: 3, backlogMax: 1e9 },
+  { version: 5, kills: 3, backlogMax: 1e9 },
+]) {
   await testWithJava(
-    part,
+    test.release,
     `activemq-client ${version} fails over when its peer is killed (kills: ${kills})`,
     async (tools) => {
       const [java, cluster] = await Promise.all([programOf(tools, 'Failover.java', version), clusterOf(tools)])
-      // CI runs other files beside this one. An unlimited backlog would then grow faster than it is moved.
-      const backlogMax = part === test ? 50 : 1e9
       const program = start(tools, java('Failover', `${backlogMax}`, ...cluster.urls))
       const flows = () => {
         const before = program.lines().length

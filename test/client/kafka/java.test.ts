@@ -9,13 +9,13 @@ const test = suite('client')
 
 /** `revoked`: how many of its six partitions a member gives up when a second member joins. */
 const groups = [
-  { kind: 'classic', type: 'Classic', revoked: 6 },
-  { kind: 'cooperative', type: 'Classic', revoked: 3 },
-  { kind: 'consumer', type: 'Consumer', revoked: 3 },
+  { part: test, kind: 'classic', type: 'Classic', revoked: 6 },
+  { part: test.release, kind: 'cooperative', type: 'Classic', revoked: 3 },
+  { part: test, kind: 'consumer', type: 'Consumer', revoked: 3 },
 ]
 
-for (const { kind, type, revoked } of groups)
-  testWithJava(test, `the Java client uses a ${kind} group, static members and transactions`, async (tools, java) => {
+for (const { part, kind, type, revoked } of groups)
+  testWithJava(part, `the Java client uses a ${kind} group, static members and transactions`, async (tools, java) => {
     const { bootstrap } = await clusterOf(tools)
     assert.equal(await run(tools, java(place('java/Flow.java'), bootstrap, kind)), [
       `revoked for a second member: ${revoked}`,
@@ -30,7 +30,7 @@ for (const { kind, type, revoked } of groups)
     ])
   })
 
-testWithJava(test, 'a group changes its protocol, and loses no record', async (tools, java) => {
+testWithJava(test.release, 'a group changes its protocol, and loses no record', async (tools, java) => {
   const { bootstrap } = await clusterOf(tools)
   const types = 'Classic Consumer Consumer Consumer Consumer Consumer Classic'
   assert.equal(await run(tools, java(place('java/Rolling.java'), bootstrap)), [

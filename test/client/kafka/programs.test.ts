@@ -1,6 +1,6 @@
 /** Programs in Python and Go, and the command kcat, use three peers. */
 import * as assert from 'uvu/assert'
-import { suite } from '../../helper/suite.ts'
+import { isRun, type Suite, suite } from '../../helper/suite.ts'
 import { clusterOf } from './cluster.ts'
 import { type Command, place, run, works } from './program.ts'
 
@@ -9,6 +9,7 @@ const limits = { deadlineMs: 180_000 }
 
 interface Program {
   name: string
+  part?: Suite
   /** Succeeds if the program can run here. */
   needs: Command
   missing: string
@@ -26,17 +27,19 @@ const programs: Program[] = [
   ),
   {
     name: 'franz-go',
+    // Compiling the client takes much longer than the test.
+    part: test.release,
     needs: ['go', 'mod', 'download', '-C', place('go')],
     missing: 'Go is not here, or cannot fetch the client',
     commandFor: (bootstrap) => ['go', 'run', '-C', place('go'), '.', bootstrap],
   },
 ]
 
-for (const { name, needs, missing, commandFor } of programs) {
+for (const { name, part = test, needs, missing, commandFor } of programs) {
   const story = `${name} produces with each compression, consumes in a group and commits transactions`
-  if (!(await works(needs))) test.skip(story, missing)
+  if (isRun(part) && !(await works(needs))) part.skip(story, missing)
   else
-    test(
+    part(
       story,
       async (tools) => {
         assert.equal(await run(tools, commandFor((await clusterOf(tools)).bootstrap)), [

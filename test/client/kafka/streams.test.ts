@@ -1,6 +1,6 @@
 /** Kafka Streams keeps its exactly-once guarantee while peers crash. */
 import * as assert from 'uvu/assert'
-import { sizes, suite } from '../../helper/suite.ts'
+import { suite } from '../../helper/suite.ts'
 import { clusterOf } from './cluster.ts'
 import { testWithJava } from './java.ts'
 import { place, start } from './program.ts'
@@ -9,9 +9,9 @@ const test = suite('client')
 const words = ['red', 'green', 'blue', 'black', 'white', 'grey', 'pink']
 const lineEveryMs = 50
 
-for (const [part, kills] of sizes(test, 1, 3))
+for (const kills of [1, 3])
   testWithJava(
-    part,
+    test,
     `Kafka Streams counts every word once with ${kills} of 3 peers killed in turn`,
     async (tools, java) => {
       const cluster = await clusterOf(tools)

@@ -190,7 +190,7 @@ test(
   patient,
 )
 
-test(
+test.release(
   'every peer keeps appending while a cluster of twenty disconnects its surplus friends',
   () =>
     withZones('abcabcabcabcabcabcab', async ({ world, hosts }) => {

@@ -3,18 +3,16 @@ import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { clusterOf } from '../../client/jms/cluster.ts'
 import { testWithJava } from '../../client/jms/java.ts'
-import { shares, suite } from '../../helper/suite.ts'
+import { suite } from '../../helper/suite.ts'
 import { compileScenarios, differencesOf, play, readTraces } from './traces.ts'
 
 const test = suite('differential')
-const recorded = readTraces(join(import.meta.dirname, 'recorded.tsv'))
+const traces = readTraces(join(import.meta.dirname, 'recorded.tsv'))
 
-for (const [part, share] of shares(test, [...recorded], 6))
-  await testWithJava(part, `three peers behave as ActiveMQ did, in ${share.length} scenarios`, async (tools) => {
-    const traces = new Map(share)
-    assert.ok(recorded.size >= 24)
-    const [java, { urls }] = await Promise.all([compileScenarios(tools), clusterOf(tools)])
-    assert.equal(differencesOf(traces, await play(tools, java, { urls, jobs: 8 }, traces)), [])
-  })
+await testWithJava(test, `three peers behave as ActiveMQ did, in ${traces.size} scenarios`, async (tools) => {
+  assert.ok(traces.size >= 24)
+  const [java, { urls }] = await Promise.all([compileScenarios(tools), clusterOf(tools)])
+  assert.equal(differencesOf(traces, await play(tools, java, { urls, jobs: 8 }, traces)), [])
+})
 
 test.run()
