@@ -490,7 +490,7 @@ export class PublicQueue<T> implements Queue<T> {
 }
 
 /** Copies a value that will be published later, because the caller may reuse its buffer in the meantime. */
-export function copyOf<T>(codec: Codec, value: T): T {
+function copyOf<T>(codec: Codec, value: T): T {
   return codec.decode(new Uint8Array(codec.encode(value))) as T
 }
 
