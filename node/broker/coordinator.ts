@@ -5,15 +5,15 @@
  */
 import { limits } from '../base/limits.ts'
 import type { PeerId } from '../base/types.ts'
-import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import {
   type AnswerOf,
   coordinatedNameOf,
   type Operation,
   type RequestOf,
-} from '../messaging/log/coordination/coordination.ts'
-import type { Readable } from '../messaging/log/coordination/member.ts'
-import type { Logs } from '../messaging/log/logs.ts'
+} from '../messaging/coordinator/coordination.ts'
+import type { Readable } from '../messaging/coordinator/member.ts'
+import { peerOf } from '../messaging/log/consensus/replica-id.ts'
+import type { Logs } from '../messaging/log-api/logs.ts'
 import type { AclOperation } from './acls.ts'
 import type { Guard } from './guard.ts'
 

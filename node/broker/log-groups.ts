@@ -4,9 +4,9 @@
  */
 
 import type { TopicName } from '../base/types.ts'
-import { groupNameOf, subscriptionNameOf } from '../messaging/log/group/settings.ts'
-import type { Logs } from '../messaging/log/logs.ts'
-import { Borrower, type BorrowerOptions, type LoanSink } from '../messaging/log/sharing/borrower.ts'
+import type { Logs } from '../messaging/log-api/logs.ts'
+import { groupNameOf, subscriptionNameOf } from '../messaging/log-group/settings.ts'
+import { Borrower, type BorrowerOptions, type LoanSink } from '../messaging/log-sharing/borrower.ts'
 import type {
   Call,
   Extent,
@@ -15,16 +15,16 @@ import type {
   NewGroup,
   Position,
   Properties,
-} from '../messaging/log/sharing/calls.ts'
-import * as calls from '../messaging/log/sharing/calls.ts'
-import { Registration, type RegistrationEvents } from '../messaging/log/sharing/registration.ts'
-import { type WriterDescription, type WriterTerms, writersCall } from '../messaging/log/sharing/writers.ts'
+} from '../messaging/log-sharing/calls.ts'
+import * as calls from '../messaging/log-sharing/calls.ts'
+import { Registration, type RegistrationEvents } from '../messaging/log-sharing/registration.ts'
+import { type WriterDescription, type WriterTerms, writersCall } from '../messaging/log-sharing/writers.ts'
 import { partNameOf } from '../messaging/topic/traffic.ts'
 import type { Right } from './permissions.ts'
 
 export { forAll, inherit } from '../messaging/log/catalog/inheritance.ts'
-export { type OffsetRange, OffsetSet } from '../messaging/log/group/offset-set.ts'
-export type { Borrower, Loan, LoanSink } from '../messaging/log/sharing/borrower.ts'
+export { type OffsetRange, OffsetSet } from '../messaging/log-progress/offset-set.ts'
+export type { Borrower, Loan, LoanSink } from '../messaging/log-sharing/borrower.ts'
 export type {
   Extent,
   GroupDescription,
@@ -33,11 +33,11 @@ export type {
   SharingRefusal,
   Terms,
   TransactionId,
-} from '../messaging/log/sharing/calls.ts'
-export { SharingRefused } from '../messaging/log/sharing/calls.ts'
-export { openIn } from '../messaging/log/sharing/held.ts'
-export type { Registration } from '../messaging/log/sharing/registration.ts'
-export type { Registered, WriterTerms } from '../messaging/log/sharing/writers.ts'
+} from '../messaging/log-sharing/calls.ts'
+export { SharingRefused } from '../messaging/log-sharing/calls.ts'
+export { openIn } from '../messaging/log-sharing/held.ts'
+export type { Registration } from '../messaging/log-sharing/registration.ts'
+export type { Registered, WriterTerms } from '../messaging/log-sharing/writers.ts'
 
 /** The methods throw `BrokerError`, or reject with `SharingRefused`, `NoLog` or `NoMajority`. */
 export class PartitionGroups {

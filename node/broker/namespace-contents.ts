@@ -2,7 +2,7 @@
 
 import { nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import { isLogTopic, isOwn } from '../base/wire/topic.ts'
-import type { Logs } from '../messaging/log/logs.ts'
+import type { Logs } from '../messaging/log-api/logs.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import type { ReplicaPlacement } from '../messaging/topic/placement.ts'
 import type { BrokerParts } from './parts.ts'

@@ -2,8 +2,8 @@
 import { limits } from '../base/limits.ts'
 import type { PeerId, TopicName } from '../base/types.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
-import type { Logs } from '../messaging/log/logs.ts'
 import { leaderFirst } from '../messaging/log/placement/placements.ts'
+import type { Logs } from '../messaging/log-api/logs.ts'
 
 export class PartitionMoves {
   readonly #logs: Logs

@@ -12,7 +12,7 @@ import type {
   TopicName,
 } from '../base/types.ts'
 import { wirePosition } from '../gateway/http/frame.ts'
-import { checkLogGroupOptions, checkSeek } from '../messaging/log/group/settings.ts'
+import { checkLogGroupOptions, checkSeek } from '../messaging/log-group/settings.ts'
 import { browseMax } from '../messaging/queue/queue.ts'
 import { checkIds, checkMax, type RedriveOptions } from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'

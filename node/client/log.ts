@@ -23,8 +23,6 @@ import type {
 } from '../base/types.ts'
 import type { RecordInput } from '../base/wire/body.ts'
 import { base64Of } from '../gateway/http/value.ts'
-import { appendMany, type BatchOptions, type EncodedRecord } from '../messaging/log/api/append-many.ts'
-import type { InternalReadOptions } from '../messaging/log/api/log.ts'
 import {
   checkAppendOptions,
   checkLatestOptions,
@@ -34,11 +32,13 @@ import {
   headersOf,
   type LogChange,
   type LogKeeping,
-} from '../messaging/log/api/settings.ts'
-import { checkBindOptions, checkTarget } from '../messaging/log/binding/entries.ts'
+} from '../messaging/log/access/settings.ts'
 import { decodeValue } from '../messaging/log/state/log-part.ts'
-import type { LogShape, TransactionTarget } from '../messaging/log/transaction/calls.ts'
+import { appendMany, type BatchOptions, type EncodedRecord } from '../messaging/log-api/append-many.ts'
+import type { InternalReadOptions } from '../messaging/log-api/log.ts'
+import { checkBindOptions, checkTarget } from '../messaging/log-binding/entries.ts'
 import { type Codec, codecOf } from '../messaging/topic/codec.ts'
+import type { LogShape, TransactionTarget } from '../messaging/transaction/calls.ts'
 import { systemClock } from '../network/host/system.ts'
 import { RemoteLogGroup } from './log-group.ts'
 import { readLog, readRawLog } from './log-reader.ts'

@@ -1,6 +1,6 @@
 /** Lets a producer run its transactions over the local API. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ProducerParts } from '../messaging/log/transaction/calls.ts'
+import type { ProducerParts } from '../messaging/transaction/calls.ts'
 import type { RemoteOwner } from './owner.ts'
 
 export function remoteProducerParts(owner: RemoteOwner): ProducerParts {

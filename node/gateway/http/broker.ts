@@ -39,17 +39,12 @@ import type {
 } from '../../base/types.ts'
 import { hasWildcard } from '../../base/wire/topic.ts'
 import type { Broker as LocalBroker } from '../../broker/broker.ts'
-import type { InternalReadOptions } from '../../messaging/log/api/log.ts'
-import type { LogChange, LogKeeping } from '../../messaging/log/api/settings.ts'
-import type {
-  LogShape,
-  ProducerCalls,
-  ProducerParts,
-  TransactionTarget,
-} from '../../messaging/log/transaction/calls.ts'
+import type { LogChange, LogKeeping } from '../../messaging/log/access/settings.ts'
+import type { InternalReadOptions } from '../../messaging/log-api/log.ts'
 import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../messaging/queue/queue.ts'
 import type { SubscriptionSummary } from '../../messaging/topic/cursor-overview.ts'
 import type { InternalSubscribeOptions, Outcomes } from '../../messaging/topic/topic.ts'
+import type { LogShape, ProducerCalls, ProducerParts, TransactionTarget } from '../../messaging/transaction/calls.ts'
 import { apiErrors, warning } from './failures.ts'
 import type { GroupOpening } from './frame.ts'
 

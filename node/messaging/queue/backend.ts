@@ -21,8 +21,8 @@ import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import type { LoadBudget } from '../group/delivery/load-budget.ts'
 import type { Member } from '../group/member.ts'
 import type { Codec } from '../topic/codec.ts'
+import type { QueueSeat } from './consumers.ts'
 import type { Rules } from './rules.ts'
-import type { QueueSeat } from './seats.ts'
 import type { checkReceiveOptions } from './settings.ts'
 
 export type SentRecord = Pick<Receipt, 'feed' | 'index'>

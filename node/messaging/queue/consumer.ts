@@ -6,7 +6,7 @@ import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import type { LoadBudget } from '../group/delivery/load-budget.ts'
 import type { Flow } from '../topic/traffic.ts'
 import type { EngineConsumer } from './backend.ts'
-import type { QueueSeat } from './seats.ts'
+import type { QueueSeat } from './consumers.ts'
 
 export interface QueueConsumerParts<T> {
   /** Resolves when the queue has its engine. */

@@ -41,8 +41,9 @@ import { queueGroup } from '../group/settings.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type { Flow } from '../topic/traffic.ts'
 import type { Browsing, LatestDelivery, LogBackend, QueueBackend, SentRecord } from './backend.ts'
-import type { QueueCounts } from './classic.ts'
+import type { QueueCounts } from './classic/classic.ts'
 import { QueueConsumer } from './consumer.ts'
+import type { QueueSeat } from './consumers.ts'
 import type { Engines } from './engines.ts'
 import { headersOf, headersToResend } from './headers.ts'
 import { tooLong } from './intake.ts'
@@ -51,7 +52,6 @@ import { isFrom, placeOf, type RedriveParts, redrive, type Target } from './redr
 import type { RuleKeeping } from './rule-keeping.ts'
 import { noRules } from './rules.ts'
 import { changedRules, publicRulesOf } from './rules-change.ts'
-import type { QueueSeat } from './seats.ts'
 import {
   checkIds,
   checkMax,

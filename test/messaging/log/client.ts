@@ -1,6 +1,6 @@
 /** Programs on a machine that append through its replica, with the real appender, as `logs.ts` connects them. */
 import { limits } from '../../../node/base/limits.ts'
-import { Appender, noMajority } from '../../../node/messaging/log/api/appender.ts'
+import { Appender, noMajority } from '../../../node/messaging/log/access/appender.ts'
 import type { ReplicaId } from '../../../node/messaging/log/consensus/replica-id.ts'
 import type { Append } from '../../../node/messaging/log/replica/lead.ts'
 import type { LogMessage } from '../../../node/messaging/log/transport/message.ts'

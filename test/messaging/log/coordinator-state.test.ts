@@ -1,7 +1,7 @@
 /** The coordinator's state machines, without a log. */
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { CoordinatorState } from '../../../node/messaging/log/coordination/state.ts'
+import { CoordinatorState } from '../../../node/messaging/coordinator/state.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('coordinator state')

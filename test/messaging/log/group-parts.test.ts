@@ -1,8 +1,8 @@
 /** The pure parts of groups on logs: who gets which partition, progress, and which record comes next. */
 import * as assert from 'uvu/assert'
-import { assign, type GroupMemberEntry } from '../../../node/messaging/log/group/members.ts'
-import { Progress } from '../../../node/messaging/log/group/progress.ts'
-import { type OpenRecord, Window } from '../../../node/messaging/log/group/window.ts'
+import { type OpenRecord, Window } from '../../../node/messaging/log-group/window.ts'
+import { assign, type GroupMemberEntry } from '../../../node/messaging/log-progress/members.ts'
+import { Progress } from '../../../node/messaging/log-progress/progress.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('log')

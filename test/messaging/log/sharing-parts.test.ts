@@ -2,10 +2,10 @@
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { murmur3 } from '../../../node/messaging/log/api/key-hash.ts'
-import { OffsetSet } from '../../../node/messaging/log/group/offset-set.ts'
-import { Delays } from '../../../node/messaging/log/sharing/delays.ts'
-import { decodePage, encodePage, pageOf } from '../../../node/messaging/log/sharing/pages.ts'
+import { murmur3 } from '../../../node/messaging/log/access/key-hash.ts'
+import { OffsetSet } from '../../../node/messaging/log-progress/offset-set.ts'
+import { decodePage, encodePage, pageOf } from '../../../node/messaging/log-progress/pages.ts'
+import { Delays } from '../../../node/messaging/log-sharing/delays.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('log sharing')

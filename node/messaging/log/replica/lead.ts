@@ -20,7 +20,6 @@ import type { Opening } from '../consensus/opening.ts'
 import type { Position } from '../consensus/position.ts'
 import { QuickVoters } from '../consensus/quick-voters.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
-import { writerEpochIn, writerEpochRegister } from '../sharing/writer-epoch.ts'
 import {
   type BatchNotes,
   encodeNotes,
@@ -33,6 +32,7 @@ import type { DescribedBlock } from '../state/contents.ts'
 import type { BlockRefusal } from '../state/producers.ts'
 import type { Register, RegisterChange } from '../state/registers.ts'
 import { describeBlock, type StoredChain } from '../state/stored-chain.ts'
+import { writerEpochIn, writerEpochRegister } from '../state/writer-epoch.ts'
 import type { AppendItem, AppendOutcome, RegisterRequest } from '../transport/message.ts'
 import type { PartitionOptions } from './partition.ts'
 

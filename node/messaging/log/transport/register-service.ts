@@ -3,9 +3,9 @@
  * members travel as register requests, so this file also runs the groups' coordinator.
  */
 import type { TopicName } from '../../../base/types.ts'
+import type { Logs } from '../../log-api/logs.ts'
+import { Coordinator } from '../../log-group/coordinator.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
-import { Coordinator } from '../group/coordinator.ts'
-import type { Logs } from '../logs.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { Register } from '../state/registers.ts'
 import type { LogMessage, RegisterRequest } from './message.ts'

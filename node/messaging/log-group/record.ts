@@ -1,0 +1,112 @@
+/** Defines the object that an application receives for each record when it consumes a log through a group. */
+
+import type { FeedId, Headers, LogGroupRecord, PeerId, PlainMessage, QueueRecord, TopicName } from '../../base/types.ts'
+import { receiptOf, Settlement } from '../group/delivery/delivered-record.ts'
+import { decodeValue } from '../log/state/log-part.ts'
+import type { Codec } from '../topic/codec.ts'
+import { jsonOf } from '../topic/plain.ts'
+import type { LogDelivery } from './holding.ts'
+
+/**
+ * A delivered record of an ordered log. It implements `QueueRecord`, so that gateways can treat it like a record of a
+ * queue. For that interface, `feed` holds the partition number and `index` holds the offset.
+ */
+export class DeliveredLogRecord<T> implements LogGroupRecord<T>, QueueRecord<T> {
+  readonly topic: TopicName
+  readonly value: T
+  readonly visibilityMs: number
+  readonly #delivery: LogDelivery
+  readonly #settlement: Settlement<LogDelivery>
+
+  /** Throws `CodecFailed` if the record's value cannot be decoded. */
+  constructor(log: TopicName, codec: Codec, delivery: LogDelivery, leaseMs: number) {
+    const { batch, at } = delivery.record
+    this.topic = log
+    this.value = decodeValue(codec, batch.records.value(at)) as T
+    this.visibilityMs = leaseMs
+    this.#delivery = delivery
+    this.#settlement = new Settlement(delivery.holding, delivery)
+  }
+
+  get partition(): number {
+    return this.#delivery.holding.number
+  }
+
+  get offset(): number {
+    return this.#delivery.index
+  }
+
+  get id(): string {
+    return `${this.partition}/${this.offset}`
+  }
+
+  get key(): string | undefined {
+    return this.#delivery.record.key
+  }
+
+  get headers(): Headers {
+    const { batch, at } = this.#delivery.record
+    return batch.records.headers(at)
+  }
+
+  get time(): number {
+    const { batch, at } = this.#delivery.record
+    return batch.head.fields.time + batch.records.timeDelta(at)
+  }
+
+  get publisher(): PeerId {
+    return this.#delivery.record.batch.head.author
+  }
+
+  get feed(): FeedId {
+    return this.#delivery.feed
+  }
+
+  get seq(): number {
+    return this.#delivery.record.batch.head.fields.seq
+  }
+
+  get index(): number {
+    return this.#delivery.index
+  }
+
+  get attempt(): number {
+    return this.#delivery.attempt
+  }
+
+  get fencingToken(): number {
+    return this.#delivery.term
+  }
+
+  get receipt(): string {
+    return receiptOf(this.#delivery)
+  }
+
+  ack(): Promise<void> {
+    return this.#settlement.ack()
+  }
+
+  nack(options?: { delayMs?: number }): Promise<void> {
+    return this.#settlement.nack(options)
+  }
+
+  reject(): Promise<void> {
+    return this.#settlement.reject()
+  }
+
+  extend(ms: number): Promise<void> {
+    return this.#settlement.extend(ms)
+  }
+
+  release(): Promise<void> {
+    return this.#settlement.release()
+  }
+
+  returnUnused(): void {
+    this.#delivery.holding.returnUnused(this.#delivery)
+  }
+
+  toJSON(): PlainMessage<unknown> {
+    return jsonOf(this)
+  }
+}

@@ -1,0 +1,337 @@
+/**
+ * Holds one generation of a shared group on the leader of a partition, and lends its records to consumers on any peer.
+ * Inputs only change the state, and `#lend` then decides. See docs/internals/logs.md.
+ */
+import { limits } from '../../base/limits.ts'
+import { diskErrors } from '../../base/tasks.ts'
+import type { Partition } from '../log/replica/partition.ts'
+import type { Logs } from '../log-api/logs.ts'
+import { decodeMembers, memberPrefix, peerOfMember } from '../log-progress/members.ts'
+import type { OffsetRange } from '../log-progress/offset-set.ts'
+import type { Ledger } from '../log-progress/progress-store.ts'
+import { partNameOf } from '../topic/traffic.ts'
+import {
+  type ConsumerRef,
+  type GroupDescription,
+  type JoinRequest,
+  type LoanHeader,
+  type Return,
+  refuse,
+  type Settlements,
+  type SharingMode,
+} from './calls.ts'
+import { type Label, labelOf } from './label.ts'
+import { hasEnded, outcomeOf, withPending } from './pending-acks.ts'
+import { Roster } from './roster.ts'
+import { Seat } from './seat.ts'
+import { checkTerms, hasOneActive, Seating } from './seating.ts'
+import { Supply, type Waiting } from './supply.ts'
+
+export class Lender {
+  readonly ledger: Ledger
+  readonly roster: Roster
+  readonly #logs: Logs
+  readonly #partition: Partition
+  readonly #group: string
+  readonly #counts = { lent: 0, lentBytes: 0, returned: 0 }
+  readonly #unwatch: () => void
+  #mode: SharingMode
+  #seating = new Seating([])
+  /** Undefined while the group has no consumers, so that an idle group keeps no records in memory. */
+  #supply: Supply | undefined
+  /** How many more records the consumers may have together. Set at the start of each round of lending. */
+  #room = 0
+  #willLend = false
+  #isDeciding = false
+  #isClosed = false
+
+  constructor(logs: Logs, partition: Partition, group: string, ledger: Ledger, { isNew = false } = {}) {
+    const { members, mode = 'shared' } = decodeMembers(partition.stored.registers.get(memberPrefix + group))
+    this.#logs = logs
+    this.#partition = partition
+    this.#group = group
+    this.#mode = mode
+    this.ledger = ledger
+    this.roster = new Roster(isNew ? [] : members, logs.steady.now())
+    this.#unwatch = logs.onChange(partition.topic, () => this.lendSoon())
+  }
+
+  get label(): Label {
+    return labelOf(this.#partition, this.#group, this.ledger.shared.generation)
+  }
+
+  /** Returns undefined if the consumer must wait for the consumers of the previous leader. Throws `SharingRefused`. */
+  join(request: JoinRequest): Seat | undefined {
+    const { roster } = this
+    const { consumer, session, terms, generation } = request
+    const before = roster.seatOf(consumer)
+    if (generation !== undefined && generation !== this.ledger.shared.generation) refuse('moved')
+    if (before !== undefined && before.session >= session) return before
+    if (!roster.has(consumer)) {
+      if (generation !== undefined) refuse('expired')
+      if (!roster.isComplete) return undefined
+      checkTerms(
+        terms,
+        roster.seats.map((seat) => seat.terms),
+      )
+    }
+    const seat = new Seat(request, this.#logs.steady.now())
+    const isListed = roster.has(consumer)
+    this.#mode = terms.mode
+    this.#supply ??= this.#newSupply()
+    if (before !== undefined) this.#takeBackAll(before)
+    before?.close()
+    // Acknowledgements from other consumers, and a change of the active consumer, do not reach the consumer's peer.
+    for (const range of request.held.offsets)
+      for (const done of this.ledger.progress.doneIn(range)) seat.held.take(...done)
+    this.#supply.exclude(seat.held.offsets.ranges())
+    roster.add(seat)
+    this.#onRosterChanged(!isListed)
+    return seat
+  }
+
+  /** Returns the consumer's seat, or undefined if the consumer must join first. */
+  seatOf({ consumer, session }: ConsumerRef): Seat | undefined {
+    const seat = this.roster.seatOf(consumer)
+    return seat?.session === session ? seat : undefined
+  }
+
+  isActive(seat: Seat): boolean {
+    return this.#seating.isActive(seat)
+  }
+
+  /** Acknowledgements count even without a seat, because the consumer has processed the records. */
+  settle(seat: Seat | undefined, { acks, returns, transaction }: Settlements, number: number): void {
+    const { ledger } = this
+    const end = this.#partition.stored.chain.committedEnd
+    const known = acks.map(([from, to]) => [from, Math.min(to, end)] as const).filter(([from, to]) => from < to)
+    if (transaction === undefined) this.finish(known, seat)
+    else {
+      // A record that was delivered twice must be processed by only one transaction.
+      const last = known.at(-1)?.[1] ?? 0
+      const claimed = transaction.isCumulative && last > 0 ? [[last - 1, last] as const] : known
+      if (claimed.some((range) => ledger.progress.doneIn(range).length > 0)) refuse('conflict')
+      const open = known.flatMap((range) => ledger.progress.openIn(range))
+      ledger.shared.pending = withPending(ledger.shared.pending, transaction, open, this.#partition)
+      ledger.onChanged()
+      this.#release(open, seat)
+    }
+    if (seat === undefined || number <= seat.settled) return
+    seat.settled = number
+    for (const each of returns) this.#takeBack(seat, each)
+  }
+
+  finish(ranges: readonly OffsetRange[], seat?: Seat): void {
+    this.ledger.finish(ranges)
+    this.#release(ranges, seat)
+  }
+
+  skip(ranges: readonly OffsetRange[]): void {
+    this.finish(ranges)
+    this.#supply?.onSkipped()
+  }
+
+  remove(id: string, { isLost = false } = {}): void {
+    const seat = this.roster.seatOf(id)
+    if (!this.roster.has(id)) return
+    const first = seat?.held.offsets.first
+    if (isLost && seat?.terms.countsLoss && first !== undefined) this.ledger.progress.addTry(first)
+    this.roster.remove(id)
+    if (seat !== undefined) this.#takeBackAll(seat)
+    seat?.close()
+    this.#onRosterChanged(true)
+  }
+
+  describe(): GroupDescription {
+    const { progress, shared } = this.ledger
+    const { next, missed, done } = progress
+    const end = this.#partition.stored.chain.committedEnd
+    const consumers = this.roster.seats.map((seat) => {
+      const { id, terms, credit, held, isBlocked } = seat
+      const state = { isActive: this.isActive(seat), isBlocked, credit, unacked: held.offsets.size }
+      return { id, peer: peerOfMember(id), terms, ...state }
+    })
+    const about = { mode: this.roster.isEmpty ? undefined : this.#mode, isTemporary: shared.isTemporary, consumers }
+    const lag = Math.max(0, end - next - done.size)
+    const delayed = this.#supply?.delayed ?? 0
+    const open = progress.openIn([0, end]).slice(0, 100)
+    const sizes = { lag, missed, delayed, gaps: done.rangeCount, backlogBytes: this.#partition.bytesFrom(next) }
+    return {
+      ...about,
+      ...this.label,
+      ...sizes,
+      next,
+      end,
+      open,
+      isBlocked: roomOf(this.roster.seats) <= 0,
+      counts: { ...this.#counts },
+    }
+  }
+
+  tick(pausedMs: number): void {
+    const { roster } = this
+    for (const id of roster.expired(this.#logs.steady.now(), pausedMs)) this.remove(id, { isLost: true })
+    this.#supply?.tick()
+    this.#lend()
+    this.ledger.save()
+  }
+
+  lendSoon(): void {
+    if (this.#willLend) return
+    this.#willLend = true
+    queueMicrotask(() => {
+      this.#willLend = false
+      this.#lend()
+    })
+  }
+
+  /** Skips the records that have been removed from the log or have expired. */
+  skipRemoved(): void {
+    const { ledger } = this
+    const start = Math.max(this.#partition.start, ledger.shared.isTemporary ? 0 : this.#partition.expiredEnd)
+    if (ledger.progress.next >= start) return
+    const { missed } = ledger.progress
+    ledger.skipRemoved(start)
+    const name = partNameOf(this.#partition.topic, this.label.origin, this.#group)
+    const { traffic } = this.#logs.topics
+    traffic.ofLog(name, traffic.ofLog(this.#partition.topic)).add('expired', ledger.progress.missed - missed)
+    this.#supply?.onSkipped()
+    this.#release([[0, start]])
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#unwatch()
+    this.#supply?.close()
+    for (const seat of this.roster.seats) seat.close()
+  }
+
+  #lend(): void {
+    if (this.#isClosed) return
+    const redriven = this.ledger.takeRedriven()
+    this.#supply?.putBack(redriven)
+    this.skipRemoved()
+    this.#logs.clock.tasks.run('settle a transaction', this.#decideTransactions())
+    // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
+    if (!this.#logs.sharing.authority.holds(this.#partition)) return
+    this.#room = roomOf(this.roster.seats)
+    if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
+    const token = this.#partition.stored.registers.get(memberPrefix + this.#group)?.version ?? 0
+    const [now, { next }] = [this.#logs.steady.now(), this.ledger.progress]
+    const { seats, isComplete } = this.roster
+    for (const seat of seats) seat.respond({ isActive: isComplete ? this.isActive(seat) : undefined, token, next }, now)
+    this.#logs.clock.tasks.run('read for a group', this.#supply?.read())
+  }
+
+  #isWanted(): boolean {
+    return this.roster.isComplete && this.#seating.hasRoom && this.#room > 0
+  }
+
+  /** Returns false if the unit must go on waiting. */
+  #assign(waiting: Waiting): boolean {
+    const { unit } = waiting
+    const { progress } = this.ledger
+    if (progress.isDone(unit.first) && progress.firstOpenFrom(unit.first) >= unit.end) return true
+    if (this.#room <= 0) return false
+    const slot = this.#seating.usesSlots ? waiting.slot : undefined
+    const seat = this.#seating.choose(unit, slot)
+    if (seat === undefined) return false
+    const open = waiting.open.flatMap((range) => progress.openIn(range))
+    if (seat === 'none') this.ledger.finish(open)
+    if (seat === 'none' || open.length === 0) return true
+    const { first, end } = unit
+    const tries = progress.triesIn(open)
+    const loan: LoanHeader = {
+      first,
+      end,
+      ...(unit.content instanceof Uint8Array && { isEntry: true }),
+      ...((open[0]?.[0] !== first || open[0][1] !== end) && { open }),
+      ...(tries.length > 0 && { tries }),
+      ...(slot !== undefined && this.#mode === 'keys' && { slot }),
+    }
+    const count = seat.lend(loan, unit)
+    this.#room -= count
+    this.#counts.lent += count
+    this.#counts.lentBytes += unit.bytes
+    return true
+  }
+
+  /** Removes records from the consumers that have them. Those are nearly always the records of `seat`. */
+  #release(ranges: readonly OffsetRange[], seat?: Seat): void {
+    const others = ranges.filter(([from, to]) => seat?.held.offsets.remove(from, to) !== to - from)
+    for (const { held } of others.length > 0 ? this.roster.seats : [])
+      for (const [from, to] of others) held.offsets.remove(from, to)
+    if (others.length > 0 && this.ledger.shared.pending.length > 0) this.#supply?.exclude(others)
+    this.lendSoon()
+  }
+
+  #takeBack(seat: Seat, { ranges, delayMs, isFailure }: Return): void {
+    const taken = ranges.flatMap(([from, to]) => seat.held.take(from, to))
+    for (const [from, to] of taken) {
+      this.#counts.returned += to - from
+      if (isFailure) this.ledger.progress.addTries(from, to, limits.logTriesMax)
+    }
+    if (isFailure) this.ledger.onChanged()
+    this.#supply?.putBack(taken, delayMs)
+    this.lendSoon()
+  }
+
+  #takeBackAll(seat: Seat): void {
+    seat.dropUnsent({ isRefunded: true })
+    this.#supply?.putBack(seat.held.take())
+  }
+
+  #onRosterChanged(isListChanged: boolean): void {
+    const { roster } = this
+    const { seats } = roster
+    if (isListChanged) this.ledger.setMembers({ members: roster.members, mode: this.#mode })
+    this.#seating = new Seating(seats, this.#seating)
+    // The active consumer is not known while consumers are absent.
+    if (roster.isComplete) for (const seat of seats) if (!this.isActive(seat)) this.#takeBackAll(seat)
+    if (roster.isComplete && hasOneActive(this.#mode))
+      this.#supply?.exclude(seats.flatMap(({ held }) => held.offsets.ranges()))
+    if (roster.isEmpty) {
+      this.#supply?.close()
+      this.#supply = undefined
+    }
+    this.lendSoon()
+  }
+
+  #newSupply(): Supply {
+    const [logs, partition, { ledger }] = [this.#logs, this.#partition, this]
+    const entry = logs.entries.ofTopic(partition.topic)
+    const supply = new Supply({
+      partition,
+      ledger,
+      clock: logs.clock,
+      honoursDelays: !hasOneActive(this.#mode),
+      tombstones: () => (entry && logs.backlogs.settingsOf(entry).compact) || undefined,
+      isWanted: () => this.#isWanted(),
+      onRead: () => this.#lend(),
+    })
+    supply.exclude(ledger.shared.pending.flatMap(({ ranges }) => ranges))
+    return supply
+  }
+
+  async #decideTransactions(): Promise<void> {
+    const { ledger } = this
+    const ended = this.#isDeciding ? undefined : ledger.shared.pending.find((each) => hasEnded(this.#partition, each))
+    if (ended === undefined) return
+    this.#isDeciding = true
+    const outcome = await outcomeOf(this.#partition, ended).catch(
+      this.#logs.clock.tasks.reporting('read a marker', diskErrors),
+    )
+    this.#isDeciding = false
+    if (outcome === undefined || this.#isClosed) return
+    ledger.shared.pending = ledger.shared.pending.filter((each) => each !== ended)
+    ledger.onChanged()
+    if (outcome === 'commit') ledger.finish(ended.ranges)
+    else this.#supply?.putBack(ended.ranges)
+    this.lendSoon()
+  }
+}
+
+function roomOf(seats: readonly Seat[]): number {
+  const unackedMax = Math.min(...seats.map(({ pace }) => pace.groupUnackedMax))
+  return seats.reduce((room, { held }) => room - held.offsets.size, unackedMax)
+}

@@ -1,8 +1,0 @@
-/** The writer epoch of a partition increases whenever a producer gets exclusive access. See `writers.ts`. */
-import type { Register } from '../state/registers.ts'
-
-export const writerEpochRegister = 'writer-epoch'
-
-export function writerEpochIn(register: Register | undefined): number {
-  return register === undefined ? 0 : Number(Buffer.from(register.value).toString())
-}

@@ -1,0 +1,102 @@
+/** The calls from any peer to the leader of a queue's log. A call can arrive twice, and at two leaders. */
+import type { PeerId } from '../../../base/types.ts'
+import type { LeaderCall } from '../../log/transport/leader-calls.ts'
+
+/**
+ * Names a consumer, or one call of `receive`: `PEER/RUN/NAME`. `RUN` is the start time of the peer's process. The name
+ * of a call with an attempt id ends with `~` and a hash of that id.
+ */
+export type Holder = `${string}/${number}/${string}`
+
+export function processOf(holder: Holder): { peer: PeerId; run: number } {
+  const [peer, run] = holder.split('/')
+  return { peer: peer as PeerId, run: Number(run) }
+}
+
+export interface TakeRequest {
+  readonly holder: Holder
+  /** Counts the holder's requests. A repeated request gets the messages that its number got before. */
+  readonly number: number
+  readonly isRepeat: boolean
+  /** The caller's monotonic time. See `Taken.asOf`. */
+  readonly sentAt: number
+  readonly max: number
+  readonly waitMs: number
+  readonly runs?: boolean
+  readonly where?: string | undefined
+  /** Set for a consumer. `room` is its whole credit, which can exceed `max`. */
+  readonly seat?: { readonly isExclusive: boolean; readonly room: number; readonly priority?: number | undefined }
+}
+
+/** Consecutive messages that have the same facts. The last three are 0 for messages that are only browsed. */
+export type MessageRun = [
+  offset: number,
+  count: number,
+  time: number,
+  author: PeerId,
+  attempt: number,
+  token: number,
+  firstAt: number,
+]
+
+export interface Messages {
+  readonly runs: readonly MessageRun[]
+  /** The records, encoded like the body of a batch. */
+  readonly data?: readonly Uint8Array[]
+}
+
+export interface Taken extends Messages {
+  /** On the caller's clock, the earliest time at which the leader can have sent this response. */
+  readonly asOf: number
+  readonly visibilityMs: number
+  readonly inFlight: number
+  /** Set if the consumer conflicts with a consumer on this peer, because one of them is exclusive. */
+  readonly rival?: PeerId
+}
+
+/**
+ * `unused` returns a message without counting the attempt. `finish` acknowledges a message whoever has it, for a commit
+ * that has already happened.
+ */
+export type Verb = 'ack' | 'nack' | 'extend' | 'unused' | 'rejected' | 'undecodable' | 'finish'
+/** With `evenIfReturned`, the act also applies to a message that its consumer has already given back. */
+export type Act = [verb: Verb, offset: number, count: number, token: number, ms: number, evenIfReturned: boolean]
+export type Lost = 'settled' | 'expired'
+
+export interface SettleRequest {
+  readonly acts: readonly Act[]
+  /** The requests for messages that must stop waiting. */
+  readonly hurried: readonly (readonly [Holder, number])[]
+  readonly left: readonly Holder[]
+  /** Whether the leader may wait a moment, so that one commit also carries the consumer's next messages. */
+  readonly isPatient: boolean
+  readonly isRepeat: boolean
+}
+
+export interface Counted {
+  readonly ready: number
+  readonly inFlight: number
+  readonly delayed: number
+  readonly dying: number
+  /** The number of messages in flight on each peer that has a consumer or holds a message. */
+  readonly peers: readonly (readonly [PeerId, number])[]
+  readonly isMigrating: boolean
+}
+
+export const takeCall: LeaderCall<TakeRequest, Taken> = { name: 'queue-take' }
+export const settleCall: LeaderCall<SettleRequest, { lost: [act: number, offset: number, Lost][]; inFlight: number }> =
+  { name: 'queue-settle' }
+export const countCall: LeaderCall<object, Counted> = { name: 'queue-count' }
+export const roomCall: LeaderCall<{ bytes: number; count: number }, { hasRoom: boolean }> = { name: 'queue-room' }
+export const latestCall: LeaderCall<
+  { offset: number },
+  { latest?: { attempt: number; token: number; isOver: boolean } }
+> = { name: 'queue-latest' }
+export const browseCall: LeaderCall<{ from: number; max: number }, Messages & { end: number }> = {
+  name: 'queue-browse',
+}
+/** Reads one message, even if it is finished. */
+export const messageCall: LeaderCall<{ offset: number }, Messages> = { name: 'queue-message' }
+export const purgeCall: LeaderCall<{ id: Holder; keepInFlight: boolean }, { removed: number }> = { name: 'queue-purge' }
+/** Announces a reader of the queue's topic. With `awaitsCopies`, the response waits until the topic is up to `end`. */
+export const readCall: LeaderCall<{ awaitsCopies: boolean }, { end: number }> = { name: 'queue-read' }

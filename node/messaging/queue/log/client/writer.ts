@@ -1,0 +1,129 @@
+/** Sends this peer's messages for one queue to the queue's leader, in order. It stands in for the topic's publisher. */
+import { Wakeup } from '../../../../base/async.ts'
+import { GrapevineError, isError } from '../../../../base/errors.ts'
+import { limits } from '../../../../base/limits.ts'
+import type { Headers } from '../../../../base/types.ts'
+import { type RecordInput, recordSize } from '../../../../base/wire/body.ts'
+import type { Appender } from '../../../log/access/appender.ts'
+import type { Logs } from '../../../log-api/logs.ts'
+import type { RecordWriter, Sink } from '../../../topic/publisher.ts'
+import { tooLong } from '../../intake.ts'
+import type { QueueLog } from '../catalog.ts'
+
+interface Write {
+  readonly records: readonly RecordInput[]
+  readonly bytes: number
+  readonly sink: Sink
+  readonly from: number
+  readonly isForced: boolean
+}
+
+export class LogWriter implements RecordWriter {
+  readonly #logs: Logs
+  readonly #log: QueueLog
+  readonly #change = new Wakeup()
+  #appender: Appender | undefined
+  /** The writes from `#first` on wait for room in the appender. */
+  #waiting: Write[] = []
+  #first = 0
+  #bytes = 0
+  #failure: unknown
+
+  constructor(logs: Logs, log: QueueLog) {
+    this.#logs = logs
+    this.#log = log
+  }
+
+  get hasRoom(): boolean {
+    return this.#bytes < limits.publishQueueBytesMax
+  }
+
+  async room(): Promise<void> {
+    while (!this.hasRoom) await this.#change.next()
+  }
+
+  async idle(): Promise<void> {
+    while (this.#bytes > 0) await this.#change.next()
+  }
+
+  enqueue(record: RecordInput, sink: Sink): number {
+    return this.#add([copyOf(record)], recordSize(record), sink)
+  }
+
+  enqueueValue(prefix: Uint8Array, value: Uint8Array, sink: Sink, headers: Headers): void {
+    this.#add([{ value: Buffer.from(value), headers }], prefix.length + value.length, sink)
+  }
+
+  enqueueTogether(records: readonly RecordInput[], sink: Sink): boolean {
+    const bytes = records.reduce((sum, record) => sum + recordSize(record), 0)
+    const fits = records.length === 1 || (records.length <= limits.logLoansMax && bytes <= limits.batchBytesMax)
+    if (fits && this.hasRoom) return this.#add(records.map(copyOf), bytes, sink, true) > 0
+    return false
+  }
+
+  close(error: unknown): void {
+    this.#failure = error
+    this.#appender?.close(error)
+  }
+
+  #add(records: readonly RecordInput[], bytes: number, sink: Sink, isForced = sink.isForced === true): number {
+    if (this.#failure !== undefined) throw this.#failure
+    if (!this.hasRoom) {
+      const limitBytes = limits.publishQueueBytesMax
+      const message = `${limitBytes} bytes are waiting for queue ${this.#log.name}: await earlier sends`
+      throw new GrapevineError('QueueFull', message, { limitBytes })
+    }
+    this.#bytes += bytes
+    this.#waiting.push({ records, bytes, sink, from: sink.next ?? 0, isForced })
+    this.#pass()
+    return bytes
+  }
+
+  #pass(): void {
+    const { name, topic } = this.#log
+    this.#appender ??= this.#logs.appender(name, 0, topic, { isQueue: true })
+    while (this.#first < this.#waiting.length && this.#appender.pending < limits.logPendingMax) {
+      const write = this.#waiting[this.#first++] as Write
+      this.#appender.send(write.records, write.sink.timeoutMs, write.isForced).then(
+        (offset) => this.#onCommitted(write, offset),
+        (error) => this.#onFailed(write, error),
+      )
+    }
+    if (2 * this.#first < this.#waiting.length) return
+    this.#waiting = this.#waiting.slice(this.#first)
+    this.#first = 0
+  }
+
+  #onCommitted(write: Write, offset: number): void {
+    const [logs, { topic }, { confirm, timeoutMs }] = [this.#logs, this.#log, write.sink]
+    const copies = logs.votersOf(topic).length >> 1
+    if (confirm === 'auto' || confirm <= copies) this.#onDone(write, offset, copies)
+    else
+      logs.copies.reach(topic, { end: offset + 1, count: confirm + 1, timeoutMs }).then(
+        () => this.#onDone(write, offset, confirm),
+        (error) => this.#onFailed(write, error),
+      )
+  }
+
+  #onDone({ sink, records, bytes, from }: Write, offset: number, copies: number): void {
+    this.#release(bytes)
+    this.#logs.topics.traffic.of('queue', this.#log.name).add('stored', records.length)
+    sink.onDone({ feed: this.#log.feed, seq: offset + 1, index: offset, copies }, records.length, bytes, from)
+  }
+
+  #onFailed({ sink, records, bytes, from }: Write, error: unknown): void {
+    this.#release(bytes)
+    sink.onFailed(records.length, bytes, isError(error, 'BacklogFull') ? tooLong(this.#log.name) : error, from)
+  }
+
+  #release(bytes: number): void {
+    this.#bytes -= bytes
+    if (this.#waiting.length > 0) this.#pass()
+    this.#change.wake()
+  }
+}
+
+/** The caller may reuse its memory. */
+function copyOf({ value, key, headers }: RecordInput): RecordInput {
+  return { value: Buffer.from(value), key, headers: headers && { ...headers } }
+}

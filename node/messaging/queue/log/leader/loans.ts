@@ -1,0 +1,123 @@
+/** The life of one message on the leader: it is lent, and then acknowledged, returned or given up. */
+import { limits } from '../../../../base/limits.ts'
+import type { DeadReason } from '../../../../base/types.ts'
+import { isKept } from '../../../group/delivery/dead-letter.ts'
+import type { Indexed } from '../../../group/index/queue-index.ts'
+import { receivesMaxOf } from '../../../group/settings.ts'
+import { backoffMsOf } from '../../rules.ts'
+import type { Act, Holder, Lost } from '../calls.ts'
+import type { QueueLeader } from './leader.ts'
+import type { Book, Note } from './queue-state.ts'
+
+const undelivered: Note = { state: 'returned', attempt: 0, token: 0, firstAt: 0, until: 0 }
+
+export class Loans {
+  readonly #leader: QueueLeader
+  readonly #book: Book
+  #last = undelivered
+
+  constructor(leader: QueueLeader) {
+    this.#leader = leader
+    this.#book = leader.book
+  }
+
+  /** Adds a message to the index, in the state that its note describes. */
+  add(offset: number, message: Indexed, notBefore: number, note: Note | undefined): void {
+    const { index } = this.#book
+    const { now, settings, deadLetters } = this.#leader
+    const { state, until } = note ?? undelivered
+    // A consumer could not extend its visibility timeouts while the queue had no leader.
+    const earliest = settings.keepInFlight ? 0 : now + limits.logLeaseMs
+    const from = Math.max(until, notBefore)
+    if (state === 'lent') index.add(offset, message, 'lent', Math.max(until, earliest))
+    else if (state !== 'lapsed' && state !== 'returned') {
+      index.add(offset, message, 'dying')
+      deadLetters.add(offset)
+    } else if (from > now) index.add(offset, message, 'delayed', from)
+    else index.add(offset, message, 'ready')
+    if (note !== undefined) this.#book.restore(offset, note)
+  }
+
+  /** Returns the note of a message that was delivered before it moved into the log. */
+  noteOfMoved(attempts: number): Note | undefined {
+    // The move may have cut the message's last delivery short, so one delivery always remains.
+    const attempt = Math.min(attempts, receivesMaxOf(this.#leader.settings) - 1)
+    return attempt > 0 ? this.#shared({ ...undelivered, attempt }) : undefined
+  }
+
+  /**
+   * Lends a ready message, unless it has used up its deliveries. The visibility timeout starts later, with `start`, so
+   * that a slow commit does not use it up. `like` is a note that the message may share.
+   */
+  lend(offset: number, holder: Holder, number: number, like: Note | undefined): Note | undefined {
+    const { now, settings, partition } = this.#leader
+    const before = this.#book.index.noteOf(offset) ?? undelivered
+    if (before.attempt >= receivesMaxOf(settings)) return void this.giveUp(offset, 'max-receives')
+    const [attempt, firstAt, until] = [before.attempt + 1, before.firstAt || now, now + settings.visibilityMs]
+    const token = Math.max(partition.stored.registers.version, before.token) + 1
+    const note = this.#shared({ state: 'lent', attempt, token, firstAt, until, holder, number }, like)
+    this.#book.change(offset, 'lent', note, Number.POSITIVE_INFINITY)
+    return note
+  }
+
+  start(offset: number): void {
+    this.#book.index.move(offset, 'lent', this.#leader.now + this.#leader.settings.visibilityMs)
+  }
+
+  /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */
+  settle([verb, , , token, ms, evenIfReturned]: Act, offset: number): Lost | undefined {
+    const { index, purgedEnd } = this.#book
+    const [standing, note] = [index.standingOf(offset), index.noteOf(offset)]
+    // A consumer cannot know about a purge, so it may settle a purged message.
+    if (standing === undefined) return verb === 'finish' || offset < purgedEnd ? undefined : 'settled'
+    if (verb === 'finish') return void this.#book.finish(offset)
+    if (note?.token !== token) return 'expired'
+    if (standing === 'dying') return note.state === verb ? undefined : 'expired'
+    if (note.state === 'returned' && !evenIfReturned) return 'settled'
+    if (verb === 'ack') this.#book.finish(offset)
+    else if (verb === 'nack') this.takeBack(offset, 'returned', ms)
+    else if (verb === 'unused') this.unlend(offset)
+    else if (verb !== 'extend') this.giveUp(offset, verb)
+    else this.#book.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until: this.#leader.now + ms }))
+    return undefined
+  }
+
+  /** Takes a message back after a failed delivery. */
+  takeBack(offset: number, state: 'lapsed' | 'returned', delayMs = 0): void {
+    const { now, settings, rules, logs } = this.#leader
+    const { attempt, token, firstAt } = this.#book.index.noteOf(offset) as Note
+    if (attempt >= receivesMaxOf(settings)) {
+      this.giveUp(offset, 'max-receives')
+      return
+    }
+    const waitMs = delayMs || backoffMsOf(rules, attempt, logs.random)
+    // As in SQS, a FIFO group whose message has timed out goes behind the other groups.
+    if (state === 'returned' ? !settings.keepPlace : settings.keepInFlight && this.#leader.isFifo)
+      this.#book.index.sendToBack(offset)
+    const note = this.#shared({ state, attempt, token, firstAt, until: waitMs > 0 ? now + waitMs : 0 })
+    this.#book.change(offset, waitMs > 0 ? 'delayed' : 'ready', note)
+  }
+
+  /** Takes back a message that no application has seen. */
+  unlend(offset: number): void {
+    const { attempt, token, firstAt } = this.#book.index.noteOf(offset) as Note
+    const note = attempt > 1 ? this.#shared({ ...undelivered, attempt: attempt - 1, token, firstAt }) : undefined
+    this.#book.change(offset, 'ready', note)
+  }
+
+  giveUp(offset: number, state: DeadReason): void {
+    const { attempt, token, firstAt } = this.#book.index.noteOf(offset) ?? undelivered
+    if (isKept(this.#leader.settings, state)) {
+      this.#book.change(offset, 'dying', this.#shared({ state, attempt, token, firstAt, until: 0 }))
+      this.#leader.deadLetters.add(offset)
+    } else this.#book.finish(offset)
+  }
+
+  /** Returns `like` if it equals `note`, so that the two messages are stored as one run. */
+  #shared(note: Note, like = this.#last): Note {
+    const isSameLoan = like.token === note.token && like.holder === note.holder && like.number === note.number
+    const isSameTime = like.until === note.until && like.firstAt === note.firstAt
+    this.#last = isSameLoan && isSameTime && like.state === note.state && like.attempt === note.attempt ? like : note
+    return this.#last
+  }
+}

@@ -1,0 +1,171 @@
+/**
+ * The state of a queue on its leader: the index of its messages, and a note for each message that was delivered. Every
+ * change goes through this class, which stores it with the queue's ledger. The register `loans/FIRST` has the notes of
+ * one page of the index, and the register `queue` has the facts about the whole queue. Both are JSON.
+ */
+import { limits } from '../../../../base/limits.ts'
+import type { DeadReason, FeedId } from '../../../../base/types.ts'
+import { getOrAdd } from '../../../../base/wire/maps.ts'
+import { pageSpan, type Standing } from '../../../group/index/page.ts'
+import { QueueIndex } from '../../../group/index/queue-index.ts'
+import { queueGroup } from '../../../group/settings.ts'
+import type { Partition } from '../../../log/replica/partition.ts'
+import { type Attachment, Ledger } from '../../../log-progress/progress-store.ts'
+import type { Holder } from '../calls.ts'
+
+/** Messages that were lent together share one note. */
+export interface Note {
+  /** `lapsed` means that the visibility timeout has ended, or that the holder's peer is gone. */
+  readonly state: 'lent' | 'lapsed' | 'returned' | DeadReason
+  readonly attempt: number
+  /** Identifies the latest delivery, and grows with each delivery of the message. */
+  readonly token: number
+  readonly firstAt: number
+  /** The end of the visibility timeout, or of the delay before the next delivery. */
+  readonly until: number
+  readonly holder?: Holder | undefined
+  readonly number?: number | undefined
+}
+
+export interface Facts {
+  /** The exclusive consumer, or the single active consumer. */
+  readonly sole?: { readonly holder: Holder; readonly isExclusive: boolean } | undefined
+  /** The latest purges, newest last. A repeated call must not remove the messages that were sent meanwhile. */
+  readonly purges?: readonly { readonly id: Holder; readonly end: number; readonly removed: number }[]
+  /** For each feed of the queue's topic, the index up to which its messages have moved into the log. */
+  readonly absorbed?: Readonly<Record<FeedId, number>>
+  readonly isMigrated?: boolean
+  /** The offset up to which the messages were copied to the queue's topic, and whether the topic has readers. */
+  readonly mirrored?: number
+  readonly isRead?: boolean
+}
+
+type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][] }
+
+const factsRegister = 'queue'
+const pagePrefix = 'loans/'
+
+export class Book implements Attachment {
+  readonly index = new QueueIndex<Note>()
+  readonly ledger: Ledger
+  /** The messages that each holder has in flight, in the order of their delivery. */
+  readonly held = new Map<Holder, Set<number>>()
+  readonly #partition: Partition
+  readonly #changedPages = new Set<number>()
+  #facts: Facts
+  #hasNewFacts = false
+  /** Acknowledgements mostly come in order, so the ledger gets them as ranges. */
+  #finished: [from: number, to: number][] = []
+  #loaded: { first: number; notes: Note[] } | undefined
+
+  constructor(partition: Partition) {
+    this.#partition = partition
+    this.ledger = Ledger.load(partition, queueGroup) ?? Ledger.start(partition, queueGroup, 0, false)
+    this.ledger.attachment = this
+    this.#facts = this.#stored<Facts>(factsRegister) ?? {}
+  }
+
+  get facts(): Facts {
+    return this.#facts
+  }
+
+  get purgedEnd(): number {
+    return this.#facts.purges?.at(-1)?.end ?? 0
+  }
+
+  learn(facts: Facts): void {
+    this.#facts = { ...this.#facts, ...facts }
+    this.#hasNewFacts = true
+    this.ledger.onChanged()
+  }
+
+  /** Returns the note that an earlier leader has stored. Call this with ascending offsets. */
+  storedNoteOf(offset: number): Note | undefined {
+    const first = offset - (offset % pageSpan)
+    if (this.#loaded?.first !== first) {
+      const { notes = [], runs = [] } = this.#stored<StoredPage>(pagePrefix + first) ?? {}
+      this.#loaded = { first, notes: new Array(pageSpan) }
+      for (const [at, count, note] of runs) this.#loaded.notes.fill(notes[note] as Note, at, at + count)
+    }
+    return this.#loaded.notes[offset - first]
+  }
+
+  /** Deletes the pages whose messages were finished just before an earlier leader stopped. Call this after loading. */
+  dropUnusedPages(): void {
+    this.#loaded = undefined
+    for (const name of this.#partition.stored.registers.committedNames()) {
+      const first = name.startsWith(pagePrefix) ? Number(name.slice(pagePrefix.length)) : undefined
+      if (first !== undefined && this.index.notesFrom(first).length === 0) this.#touch(first)
+    }
+  }
+
+  /** Gives a message its note without storing the note. */
+  restore(offset: number, note: Note | undefined): void {
+    const [before, after] = [this.index.noteOf(offset)?.holder, note?.holder]
+    this.index.setNote(offset, note)
+    if (before === after) return
+    const held = before && this.held.get(before)
+    if (held?.delete(offset) && held.size === 0) this.held.delete(before as Holder)
+    if (after !== undefined) getOrAdd(this.held, after, () => new Set()).add(offset)
+  }
+
+  change(offset: number, standing: Standing, note: Note | undefined, until = note?.until): void {
+    this.restore(offset, note)
+    this.index.move(offset, standing, until)
+    this.#touch(offset)
+  }
+
+  finish(offset: number): void {
+    if (this.index.noteOf(offset) !== undefined) {
+      this.restore(offset, undefined)
+      this.#touch(offset)
+    }
+    if (this.index.standingOf(offset) !== undefined) this.index.move(offset, undefined)
+    const last = this.#finished.at(-1)
+    if (last?.[1] === offset) last[1]++
+    else this.#finished.push([offset, offset + 1])
+    this.ledger.onChanged()
+  }
+
+  beforeWrite(): void {
+    this.ledger.finish(this.#finished)
+    this.#finished = []
+  }
+
+  changes(): [name: string, value: Uint8Array][] {
+    const changes = this.#nextPages().map((first): [string, Uint8Array] => [pagePrefix + first, this.#encode(first)])
+    return this.#hasNewFacts ? [...changes, [factsRegister, Buffer.from(JSON.stringify(this.#facts))]] : changes
+  }
+
+  onWritten(): { hasMore: boolean } {
+    for (const first of this.#nextPages()) this.#changedPages.delete(first)
+    this.#hasNewFacts = false
+    return { hasMore: this.#changedPages.size > 0 }
+  }
+
+  #nextPages(): number[] {
+    return [...this.#changedPages.values().take(limits.queuePagesPerWriteMax)]
+  }
+
+  #touch(offset: number): void {
+    this.#changedPages.add(offset - (offset % pageSpan))
+    this.ledger.onChanged()
+  }
+
+  #encode(first: number): Uint8Array {
+    const [all, numbers] = [this.index.notesFrom(first), new Map<Note, number>()]
+    const runs: StoredPage['runs'] = []
+    for (let at = 0; at < all.length; at++) {
+      const [note, last] = [all[at], runs.at(-1)]
+      if (note === undefined) continue
+      if (last !== undefined && all[at - 1] === note) last[1]++
+      else runs.push([at, 1, getOrAdd(numbers, note, () => numbers.size)])
+    }
+    return Buffer.from(runs.length === 0 ? '' : JSON.stringify({ notes: [...numbers.keys()], runs }))
+  }
+
+  #stored<T>(name: string): T | undefined {
+    const register = this.#partition.stored.registers.get(name)
+    return register && JSON.parse(Buffer.from(register.value).toString())
+  }
+}

@@ -1,0 +1,84 @@
+/** Reads the messages of a queue from the leader's replica. Its methods reject with `DamageError`. */
+import { DamageError } from '../../../../base/errors.ts'
+import { limits } from '../../../../base/limits.ts'
+import { BodyBuilder } from '../../../../base/wire/body.ts'
+import type { RecordBatch } from '../../../../base/wire/record.ts'
+import type { LogPart } from '../../../log/state/log-part.ts'
+import type { Opened } from '../../../topic/message.ts'
+import type { MessageRun, Messages } from '../calls.ts'
+import { openedOf } from '../messages.ts'
+import type { QueueLeader } from './leader.ts'
+import type { Note } from './queue-state.ts'
+
+type Visit = (offset: number, opened: Opened, at: number) => 'stop' | undefined
+
+const nothing = new Uint8Array(0)
+
+export class Reader {
+  readonly #leader: QueueLeader
+
+  constructor(leader: QueueLeader) {
+    this.#leader = leader
+  }
+
+  /** Visits the given messages, until an offset reaches `end`. Skips finished messages that the log has removed. */
+  async each(offsets: Iterable<number>, end: number, visit: Visit): Promise<void> {
+    let part: LogPart | undefined
+    for (const offset of offsets) {
+      if (offset >= end) return
+      if (!part?.count || offset >= part.next || offset < part.offsetOf(0)) part = await this.#partAt(offset)
+      const at = part.indexFrom(offset)
+      if (at < part.count && part.offsetOf(at) === offset && this.#visit(part, at, visit) === 'stop') return
+    }
+  }
+
+  /** Visits all records that the log has from `from` up to `end`. */
+  async scan(from: number, end: number, visit: Visit): Promise<void> {
+    for (let offset = from; offset < end; ) {
+      const part = await this.#partAt(offset)
+      for (let at = part.indexFrom(offset); at < part.count && part.offsetOf(at) < end; at++)
+        if (this.#visit(part, at, visit) === 'stop') return
+      offset = part.next
+    }
+  }
+
+  /** Encodes as many of the messages as fit into one response. */
+  async pack(
+    wanted: Iterable<number>,
+    noteOf?: (offset: number) => Note | undefined,
+  ): Promise<{ messages: Messages; offsets: Set<number> }> {
+    const [body, offsets, runs] = [new BodyBuilder(), new Set<number>(), [] as MessageRun[]]
+    let [bytes, lastNote]: [number, Note | undefined] = [0, undefined]
+    await this.each(wanted, this.#leader.committedEnd, (offset, { records, head }, at) => {
+      const [record, note, last] = [records.encoded(at), noteOf?.(offset), runs.at(-1)]
+      if (noteOf !== undefined && note?.state !== 'lent') return undefined
+      bytes += record.length
+      if (last !== undefined && bytes > 2 * limits.queueResponseBytes) return 'stop'
+      body.addValue(nothing, record, record.length + 4)
+      offsets.add(offset)
+      const { time } = head.fields
+      if (last !== undefined && last[0] + last[1] === offset && last[2] === time && note === lastNote) last[1]++
+      else runs.push([offset, 1, time, head.author, note?.attempt ?? 0, note?.token ?? 0, note?.firstAt ?? 0])
+      lastNote = note
+      return undefined
+    })
+    return { offsets, messages: { runs, ...(body.count > 0 && { data: [body.use((raw) => raw.slice())] }) } }
+  }
+
+  #visit(part: LogPart, at: number, visit: Visit): ReturnType<Visit> {
+    // A queue's log has no blocks, so each part is a body of records.
+    const [records, offset] = [part.records as RecordBatch, part.offsetOf(at)]
+    const time = part.timeOf(at) - records.timeDelta(at)
+    return visit(offset, openedOf(this.#leader.queue, { records, at, offset, time, author: part.author }), at)
+  }
+
+  async #partAt(offset: number): Promise<LogPart> {
+    const { partition, logs, queue } = this.#leader
+    await logs.clock.breathe()
+    const part = await partition.read(offset)
+    this.#leader.assertCurrent()
+    if (part !== undefined) return part
+    partition.handOver()
+    throw new DamageError(`a batch of queue ${queue.name} cannot be read`)
+  }
+}

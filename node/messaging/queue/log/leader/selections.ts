@@ -1,0 +1,70 @@
+/** Finds the messages that match the selectors of consumers. A new selector reads the queue's backlog once. */
+
+import { limits } from '../../../../base/limits.ts'
+import type { Selector } from '../../../../base/message/selector/selector.ts'
+import { checkWhere } from '../../../../base/message/where.ts'
+import { getOrAdd } from '../../../../base/wire/maps.ts'
+import type { Selection } from '../../../group/index/queue-index.ts'
+import { OffsetSet } from '../../../log-progress/offset-set.ts'
+import { asOriginal } from '../../../topic/compaction-copy.ts'
+import { OpenedRecord } from '../../../topic/message.ts'
+import type { QueueLeader } from './leader.ts'
+
+interface Search {
+  readonly selector: Selector | undefined
+  readonly matches: OffsetSet
+  readonly selection: Selection
+  /** The messages before this offset have been examined. */
+  end: number
+  isReading: boolean
+  usedAt: number
+}
+
+export class Selections {
+  readonly #leader: QueueLeader
+  readonly #searches = new Map<string, Search>()
+
+  constructor(leader: QueueLeader) {
+    this.#leader = leader
+  }
+
+  /** Returns the matching messages, or undefined until the messages before `end` have been examined. */
+  of(where: string | undefined, end: number): Selection | undefined {
+    const leader = this.#leader
+    if (where === undefined) return leader.book.index.all
+    const search = getOrAdd(this.#searches, where, () => {
+      const [selector, matches] = [checkWhere(where), new OffsetSet()]
+      const selection = leader.book.index.select((offset) => matches.has(offset))
+      return { selector, matches, selection, end: 0, isReading: false, usedAt: 0 }
+    })
+    search.usedAt = leader.steadyNow
+    if (!search.isReading && search.end < leader.committedEnd) leader.run('apply a selector', this.#read(search))
+    return search.end >= end ? search.selection : undefined
+  }
+
+  /** Forgets finished messages, and the selectors that are no longer in use. */
+  tidy(): void {
+    const { book, steadyNow } = this.#leader
+    const keptMs = this.#searches.size > limits.queueSelectorsKept ? limits.logRetainMs : limits.queueIdleMs
+    for (const [where, { matches, selection, usedAt }] of this.#searches) {
+      matches.remove(0, book.ledger.progress.next)
+      if (steadyNow - usedAt > keptMs && this.#searches.delete(where)) book.index.selections.delete(selection)
+    }
+  }
+
+  async #read(search: Search): Promise<void> {
+    const { book, reader, committedEnd } = this.#leader
+    search.isReading = true
+    try {
+      await reader.each(book.index.offsets(search.end), committedEnd, (offset, opened, at) => {
+        if (search.selector?.matches(new OpenedRecord(asOriginal(opened, at), at)) === false) return
+        search.matches.add(offset, offset + 1)
+        book.index.offer(search.selection, offset)
+      })
+      search.end = committedEnd
+    } finally {
+      search.isReading = false
+    }
+    this.#leader.act()
+  }
+}
