@@ -135,7 +135,7 @@ export interface AccountsOptions {
   registry: Registry
   hasher: PasswordHasher
   /** Resolves when this peer has fetched the registry from the cluster that it is joining. */
-  met(): Promise<void>
+  registryFetched(): Promise<void>
 }
 
 export class Accounts {
@@ -162,7 +162,7 @@ export class Accounts {
 
   /** Resolves when this peer has fetched the users from the cluster that it is joining. */
   ready(): Promise<void> {
-    return this.#options.met()
+    return this.#options.registryFetched()
   }
 
   find(name: string): Account | undefined {

@@ -77,7 +77,7 @@ export class DurableQueue implements QueueEngine {
     { credit, isExclusive, selector, priority }: ConsumeOptions,
     sink: Sink,
   ): Promise<Consumer | undefined> {
-    const seat = { ...this.#parts.queues.rules.seats.enter(this.#name, isExclusive), priority }
+    const seat = { ...this.#parts.queues.rules.consumers.enter(this.#name, isExclusive), priority }
     try {
       await seat.admitted
       const queue = await this.open()

@@ -31,7 +31,7 @@ export interface MeshUsersOptions {
   /** Sends the entry to the connected peers, and resolves when they have it. */
   tell(entry: Entry): Promise<void>
   /** Resolves when this peer has fetched the registry from the cluster that it is joining. */
-  met(): Promise<void>
+  registryFetched(): Promise<void>
   /** Lists the members of earlier releases, which ignore ACLs. */
   outdated(): PeerId[]
 }

@@ -95,7 +95,7 @@ class Cluster implements DevCluster {
       const peer = await createPeer({ ...own, join: await this.#addresses() })
       this.#members.push(new Member(peer, { plan, index, token, options: own, wrap, routes: this.#routes }))
     }
-    await this.#met()
+    await this.#allConnected()
     this.#definitions = options.definitions
     this.warnings = await this.#define()
     if (strict && this.warnings.length > 0)
@@ -161,7 +161,7 @@ class Cluster implements DevCluster {
   readonly #restart = (member: Member): Promise<void> =>
     this.#inTurn(async () => {
       await member.restart(await this.#addresses(member))
-      await this.#met()
+      await this.#allConnected()
     }).catch((error) => process.emitWarning(`a peer could not start again: ${error}`))
 
   #inTurn(act: () => Promise<void>): Promise<void> {
@@ -176,7 +176,7 @@ class Cluster implements DevCluster {
     return (await Promise.all(others.map(({ peer }) => peer.status()))).flatMap(({ addresses }) => addresses)
   }
 
-  async #met(): Promise<void> {
+  async #allConnected(): Promise<void> {
     const end = systemClock.now() + limits.devMeetMs
     for (const { peer } of this.#members)
       while ((await peer.friends()).length < this.#members.length - 1) {

@@ -75,7 +75,7 @@ import type { ProducerParts } from '../messaging/transaction/calls.ts'
 import { localProducerParts } from '../messaging/transaction/local-calls.ts'
 import { PublicProducer } from '../messaging/transaction/producer.ts'
 import { assemble } from './assemble/assemble.ts'
-import { type Assembly, type PeerParts, type Rooms, roomsOf } from './assemble/assembly.ts'
+import { type Assembly, type Modules, modulesOf, type PeerParts } from './assemble/assembly.ts'
 
 const meshTimeoutMs = 2_000
 
@@ -110,7 +110,7 @@ class RunningPeer implements Peer {
       disk: pinningDisk(parts.ports.disk),
       peer: { drain: () => this.drain(), close: () => this.close(), about: () => this.#about() },
       onClose: (undo) => void this.#undo.push(undo),
-      rooms: undefined,
+      modules: undefined,
       members: undefined,
       discoveries: [],
     }
@@ -121,8 +121,8 @@ class RunningPeer implements Peer {
     return this.#running.host.id
   }
 
-  get #running(): Rooms {
-    return roomsOf(this.#assembly)
+  get #running(): Modules {
+    return modulesOf(this.#assembly)
   }
 
   start(): Promise<void> {

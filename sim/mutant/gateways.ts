@@ -18,8 +18,8 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'admit-an-exclusive-consumer-on-each-peer',
     file: 'node/broker/durable-queue.ts',
-    find: 'seats.enter(this.#name, isExclusive)',
-    replace: 'seats.enter(this.#name, isExclusive && queues.rules.usage.consumersHere(this.#name) > 0)',
+    find: 'consumers.enter(this.#name, isExclusive)',
+    replace: 'consumers.enter(this.#name, isExclusive && queues.rules.usage.consumersHere(this.#name) > 0)',
     why: 'a queue has two exclusive consumers',
   },
   {

@@ -4,8 +4,8 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'confirm-an-acknowledgement-before-its-commit',
     file: 'node/messaging/log-sharing/sharing.ts',
-    find: 'request.number)\n      await lender.ledger.saved()',
-    replace: 'request.number)\n      lender.ledger.save()',
+    find: 'request.number)\n      await lender.store.saved()',
+    replace: 'request.number)\n      lender.store.save()',
     why: 'the next leader delivers a record whose acknowledgement was confirmed',
   },
   {
@@ -32,8 +32,8 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'resume-after-the-last-acknowledged-record',
     file: 'node/messaging/log-sharing/supply.ts',
-    find: 'this.#unread.add(options.ledger.progress.next,',
-    replace: 'this.#unread.add(options.ledger.progress.done.ranges().at(-1)?.[1] ?? options.ledger.progress.next,',
+    find: 'this.#unread.add(options.store.progress.next,',
+    replace: 'this.#unread.add(options.store.progress.done.ranges().at(-1)?.[1] ?? options.store.progress.next,',
     why: 'delayed and returned records are lost when the leader changes',
   },
   {

@@ -67,7 +67,7 @@ async function onLog({ logs, queues, clock }: InventoryParts, partition: Partiti
   if (!leader?.isCurrent) return []
   const { name, isFifo } = leader.queue
   const { ready, inFlight, delayed, dying } = await leader.count()
-  const { index } = leader.book
+  const { index } = leader.state
   const isDue = (offset: number) => index.standingOf(offset) !== 'delayed'
   const oldest = ready + inFlight === 0 ? undefined : index.offsets().take(limits.inventoryDelayedMax).find(isDue)
   const oldestAgeMs = ageOf(oldest === undefined ? undefined : await storedAt(partition, oldest), clock.now())

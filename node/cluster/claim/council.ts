@@ -127,7 +127,7 @@ export class CouncilKeeper {
     this.#follow(council)
     // Finish discovering peers before voting for the first council, because this peer may find members that the
     // proposer does not know.
-    if (this.council.epoch === 0 && question.type === 'seal') await this.#options.members.met()
+    if (this.council.epoch === 0 && question.type === 'seal') await this.#options.members.triedAll()
     if (this.#isClosed) throw closedError()
     if (council.id !== this.council.id) return { council: this.council, verdict: { outcome: 'unable' } }
     const verdict = this.#arbiter.answer(question)

@@ -101,7 +101,7 @@ export class Succession {
 
   async #awaitDiscovery(signal: AbortSignal): Promise<boolean> {
     const { members, rounds, expectPeers } = this.#options
-    await members.met(signal)
+    await members.triedAll(signal)
     const lacking = () => expectPeers - members.known().length
     const mustWait = () => (expectPeers > 1 && lacking() > 0) || members.unanswered().length > 0
     while (!signal.aborted && mustWait()) await rounds.pause(50, [signal])

@@ -265,7 +265,7 @@ export class Members {
   }
 
   /** Resolves when this peer has tried to reach every peer that it knows of, or when `signal` aborts. */
-  async met(signal?: AbortSignal): Promise<void> {
+  async triedAll(signal?: AbortSignal): Promise<void> {
     const { clock, searched } = this.#options
     await searched()
     while (!this.#isClosed && !signal?.aborted && this.untried().length > 0) await sleep(clock, lookMs)

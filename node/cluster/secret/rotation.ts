@@ -48,7 +48,7 @@ export class Rotator {
 
   async rotate(without: readonly string[]): Promise<Rotation> {
     const { me, members, clock, caughtUp, find } = this.#options
-    await members.met()
+    await members.triedAll()
     await caughtUp()
     const known = [...new Set([...this.#known(), ...members.entries.guests()])].map((id) => ({
       ...this.#named(id),

@@ -107,7 +107,7 @@ export interface LogsOptions {
   /** Sends a registry entry to the friends (directly connected peers), and resolves when they have it. */
   tell(entry: Entry): Promise<void>
   /** Resolves when this peer has learned about the logs that its directly connected peers know. */
-  met(): Promise<void>
+  registryFetched(): Promise<void>
   /** Returns the friends whose registries this peer is still fetching after start-up. */
   awaited(): readonly PeerId[]
   onStorageError(topic: TopicName, error: unknown): void

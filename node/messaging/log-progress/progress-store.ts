@@ -41,7 +41,7 @@ export function committedProgress(registers: Registers, group: string): Progress
   return progress
 }
 
-export class Ledger {
+export class ProgressStore {
   attachment: Attachment | undefined
   readonly progress: Progress
   readonly #partition: Partition
@@ -65,33 +65,33 @@ export class Ledger {
   }
 
   /** Returns undefined if the group does not exist. Throws `SharingRefused` if the group is not a shared group. */
-  static load(partition: Partition, group: string): Ledger | undefined {
+  static load(partition: Partition, group: string): ProgressStore | undefined {
     const { registers } = partition.stored
     const register = registers.get(progressPrefix + group)
     if (register === undefined) return undefined
-    const ledger = new Ledger(partition, group, Progress.decode(register))
-    const { progress } = ledger
+    const store = new ProgressStore(partition, group, Progress.decode(register))
+    const { progress } = store
     const { generation } = progress.shared ?? refuse('other-mode')
-    for (const page of [...ledger.#pages].sort((a, b) => a - b)) {
+    for (const page of [...store.#pages].sort((a, b) => a - b)) {
       const ranges = decodePage(registers.get(pageNameOf(group, page))?.value ?? nothing, page, generation)
       for (const [from, to] of ranges) progress.finishAll(from, to)
-      if ((ranges[0]?.[0] ?? 0) <= progress.next) ledger.#changedPages.add(page)
+      if ((ranges[0]?.[0] ?? 0) <= progress.next) store.#changedPages.add(page)
     }
-    return ledger
+    return store
   }
 
   /** Starts a new generation of the group at `offset`. The group need not exist. */
-  static start(partition: Partition, group: string, offset: number, isTemporary: boolean): Ledger {
+  static start(partition: Partition, group: string, offset: number, isTemporary: boolean): ProgressStore {
     const { registers } = partition.stored
     const { last } = decodeRedriveList(registers.get(redrivenPrefix + group))
     const progress = new Progress({ offset }, undefined, new Redriven({ taken: last, open: [] }))
     const isNew = registers.get(progressPrefix + group) === undefined
     if (isNew && registers.size + 2 > limits.logRegistersMax) refuse('full')
     progress.shared = { generation: registers.version + 1, isTemporary, finished: 0, pending: [] }
-    const ledger = new Ledger(partition, group, progress)
-    for (const page of ledger.#pages) ledger.#changedPages.add(page)
-    ledger.setMembers({ members: [], mode: 'shared' })
-    return ledger
+    const store = new ProgressStore(partition, group, progress)
+    for (const page of store.#pages) store.#changedPages.add(page)
+    store.setMembers({ members: [], mode: 'shared' })
+    return store
   }
 
   get shared(): SharedState {

@@ -29,7 +29,7 @@ export interface PendingAcks {
   readonly ranges: readonly OffsetRange[]
 }
 
-/** The part of the progress that only a shared group has. See `sharing/ledger.ts`. */
+/** The part of the progress that only a shared group has. See `sharing/store.ts`. */
 export interface SharedState {
   /** Changes when the group is moved or created again. */
   readonly generation: number

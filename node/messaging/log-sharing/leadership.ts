@@ -7,7 +7,7 @@ import type { Logs } from '../log-api/logs.ts'
 import { decodeMembers, groupsIn, memberPrefix } from '../log-progress/members.ts'
 import type { OffsetRange } from '../log-progress/offset-set.ts'
 import { Progress, progressPrefix } from '../log-progress/progress.ts'
-import { Ledger } from '../log-progress/progress-store.ts'
+import { ProgressStore } from '../log-progress/progress-store.ts'
 import {
   type JoinRequest,
   type NewGroup,
@@ -37,7 +37,7 @@ export class Leadership {
   readonly #period: object | undefined
   readonly #groups = new Map<string, Known>()
   /** The ledgers that are being replaced or deleted. Their groups accept no calls until that is committed. */
-  readonly #replacing = new Map<string, { readonly ledger: Ledger; readonly saving: Promise<void> }>()
+  readonly #replacing = new Map<string, { readonly store: ProgressStore; readonly saving: Promise<void> }>()
   /** The ids of the latest requests to skip a number of records, which must not be repeated. */
   #skips: string[] = []
   #isClosed = false
@@ -80,8 +80,8 @@ export class Leadership {
   find(group: string): Lender | undefined {
     const known = this.#groups.get(group)
     if (known !== undefined || this.#replacing.has(group)) return known?.lender
-    const ledger = Ledger.load(this.#partition, group)
-    return ledger && this.#add(group, ledger)
+    const store = ProgressStore.load(this.#partition, group)
+    return store && this.#add(group, store)
   }
 
   require(group: string): Lender {
@@ -97,10 +97,10 @@ export class Leadership {
     if (mustExist) refuse('no-group')
     if (groupsMax !== undefined && new Set([...this.list(), ...this.#groups.keys()]).size >= groupsMax)
       refuse('groups-full')
-    const ledger = Ledger.start(this.#partition, group, offset, isTemporary)
-    const label = Object.keys(properties).length > 0 ? { origin: ledger.shared.generation, properties } : undefined
+    const store = ProgressStore.start(this.#partition, group, offset, isTemporary)
+    const label = Object.keys(properties).length > 0 ? { origin: store.shared.generation, properties } : undefined
     if (!setLabel(this.#partition, group, label)) return undefined
-    return { lender: this.#add(group, ledger, { isNew: true }), isNew: true }
+    return { lender: this.#add(group, store, { isNew: true }), isNew: true }
   }
 
   async join(request: JoinRequest): Promise<{ generation: number; origin: number } | undefined> {
@@ -110,10 +110,10 @@ export class Leadership {
     const lender = generation === undefined ? (await this.open(group, request))?.lender : this.require(group)
     if (!this.#hasRoomFor(request)) return undefined
     if (lender === undefined || this.#groups.get(group)?.lender !== lender) return undefined
-    if (lender.ledger.shared.isTemporary !== isTemporary) refuse('other-mode')
+    if (lender.store.shared.isTemporary !== isTemporary) refuse('other-mode')
     if (lender.join(request) === undefined) return undefined
-    await lender.ledger.saved()
-    return { generation: lender.ledger.shared.generation, origin: lender.label.origin }
+    await lender.store.saved()
+    return { generation: lender.store.shared.generation, origin: lender.label.origin }
   }
 
   /** Throws `SharingRefused` unless the consumer still has its lease. */
@@ -131,8 +131,8 @@ export class Leadership {
     const lender = this.find(group)
     if (lender === undefined || !lender.roster.has(consumer)) return {}
     lender.remove(consumer)
-    if (lender.roster.isEmpty && lender.ledger.shared.isTemporary) return this.delete(group)
-    await lender.ledger.saved()
+    if (lender.roster.isEmpty && lender.store.shared.isTemporary) return this.delete(group)
+    await lender.store.saved()
     return {}
   }
 
@@ -140,13 +140,13 @@ export class Leadership {
   async seek(group: string, to: Position, by?: Seeker): Promise<object | undefined> {
     const offset = await this.#offsetOf(to)
     if (offset === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
-    const { ledger, label, roster } = this.require(group)
-    const { isTemporary, generation } = ledger.shared
+    const { store, label, roster } = this.require(group)
+    const { isTemporary, generation } = store.shared
     // A seek removes all consumers, so a repeated call finds a new generation that nobody has joined.
     if (generation === by?.generation || !roster.isEmpty) this.requireMember(group, by?.consumer)
     // Without room for the label, only the group's statistics begin again.
     if (!isTemporary) setLabel(this.#partition, group, label)
-    await this.#replace(group, Ledger.start(this.#partition, group, offset, isTemporary))
+    await this.#replace(group, ProgressStore.start(this.#partition, group, offset, isTemporary))
     this.find(group)
     return {}
   }
@@ -156,36 +156,36 @@ export class Leadership {
     const end = isCounted ? this.#partition.stored.chain.committedEnd : await this.#offsetOf(to)
     if (end === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
     const lender = this.require(group)
-    const open = this.#skips.includes(id) ? [] : lender.ledger.progress.openIn([0, end])
+    const open = this.#skips.includes(id) ? [] : lender.store.progress.openIn([0, end])
     this.#skips = [...this.#skips.slice(-100), id]
     lender.skip(isCounted ? firstOf(open, to.count) : open)
-    await lender.ledger.saved()
+    await lender.store.saved()
     return {}
   }
 
   async delete(group: string): Promise<object> {
-    const { ledger } = this.require(group)
-    ledger.delete()
+    const { store } = this.require(group)
+    store.delete()
     // A label that stays is replaced when the group is created again.
     setLabel(this.#partition, group, undefined)
-    await this.#replace(group, ledger)
+    await this.#replace(group, store)
     return {}
   }
 
   tick(pausedMs: number): void {
     const now = this.#logs.steady.now()
     this.writers.tick(pausedMs)
-    for (const { ledger } of this.#replacing.values()) ledger.save()
+    for (const { store } of this.#replacing.values()) store.save()
     for (const [group, known] of this.#groups) {
       const { lender } = known
-      const { isTemporary, pending } = lender.ledger.shared
+      const { isTemporary, pending } = lender.store.shared
       lender.tick(pausedMs)
       if (!lender.roster.isEmpty) {
         // A reader whose lease has expired returns with a position of its own, so its group is deleted at once.
         known.usedAt = isTemporary ? Number.NEGATIVE_INFINITY : now
       } else if (now - known.usedAt < limits.logSharedIdleMs) continue
       else if (isTemporary) this.delete(group).catch(this.#logs.clock.tasks.reporting('delete a group', sharingErrors))
-      else if (lender.ledger.isSaved && pending.length === 0) this.#drop(group)
+      else if (lender.store.isSaved && pending.length === 0) this.#drop(group)
     }
   }
 
@@ -202,24 +202,24 @@ export class Leadership {
     return rosters.every(({ isComplete }) => isComplete) && refuse('full')
   }
 
-  async #replace(group: string, ledger: Ledger): Promise<void> {
-    this.#drop(group, { except: ledger })
-    const saving = ledger.saved().finally(() => this.#replacing.delete(group))
-    this.#replacing.set(group, { ledger, saving })
+  async #replace(group: string, store: ProgressStore): Promise<void> {
+    this.#drop(group, { except: store })
+    const saving = store.saved().finally(() => this.#replacing.delete(group))
+    this.#replacing.set(group, { store, saving })
     await saving
   }
 
-  #add(group: string, ledger: Ledger, options?: { isNew: boolean }): Lender {
-    const lender = new Lender(this.#logs, this.#partition, group, ledger, options)
+  #add(group: string, store: ProgressStore, options?: { isNew: boolean }): Lender {
+    const lender = new Lender(this.#logs, this.#partition, group, store, options)
     this.#groups.set(group, { lender, usedAt: this.#logs.steady.now() })
     return lender
   }
 
-  #drop(group: string, { except }: { except?: Ledger } = {}): void {
+  #drop(group: string, { except }: { except?: ProgressStore } = {}): void {
     const lender = this.#groups.get(group)?.lender
     this.#groups.delete(group)
     lender?.close()
-    if (lender?.ledger !== except) lender?.ledger.close()
+    if (lender?.store !== except) lender?.store.close()
   }
 
   async #offsetOf(position: Position): Promise<number | undefined> {

@@ -8,7 +8,7 @@ import type { Partition } from '../log/replica/partition.ts'
 import type { Logs } from '../log-api/logs.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from '../log-progress/members.ts'
 import type { OffsetRange } from '../log-progress/offset-set.ts'
-import type { Ledger } from '../log-progress/progress-store.ts'
+import type { ProgressStore } from '../log-progress/progress-store.ts'
 import { partNameOf } from '../topic/traffic.ts'
 import {
   type ConsumerRef,
@@ -28,7 +28,7 @@ import { checkTerms, hasOneActive, Seating } from './seating.ts'
 import { Supply, type Waiting } from './supply.ts'
 
 export class Lender {
-  readonly ledger: Ledger
+  readonly store: ProgressStore
   readonly roster: Roster
   readonly #logs: Logs
   readonly #partition: Partition
@@ -45,19 +45,19 @@ export class Lender {
   #isDeciding = false
   #isClosed = false
 
-  constructor(logs: Logs, partition: Partition, group: string, ledger: Ledger, { isNew = false } = {}) {
+  constructor(logs: Logs, partition: Partition, group: string, store: ProgressStore, { isNew = false } = {}) {
     const { members, mode = 'shared' } = decodeMembers(partition.stored.registers.get(memberPrefix + group))
     this.#logs = logs
     this.#partition = partition
     this.#group = group
     this.#mode = mode
-    this.ledger = ledger
+    this.store = store
     this.roster = new Roster(isNew ? [] : members, logs.steady.now())
     this.#unwatch = logs.onChange(partition.topic, () => this.lendSoon())
   }
 
   get label(): Label {
-    return labelOf(this.#partition, this.#group, this.ledger.shared.generation)
+    return labelOf(this.#partition, this.#group, this.store.shared.generation)
   }
 
   /** Returns undefined if the consumer must wait for the consumers of the previous leader. Throws `SharingRefused`. */
@@ -65,7 +65,7 @@ export class Lender {
     const { roster } = this
     const { consumer, session, terms, generation } = request
     const before = roster.seatOf(consumer)
-    if (generation !== undefined && generation !== this.ledger.shared.generation) refuse('moved')
+    if (generation !== undefined && generation !== this.store.shared.generation) refuse('moved')
     if (before !== undefined && before.session >= session) return before
     if (!roster.has(consumer)) {
       if (generation !== undefined) refuse('expired')
@@ -83,7 +83,7 @@ export class Lender {
     before?.close()
     // Acknowledgements from other consumers, and a change of the active consumer, do not reach the consumer's peer.
     for (const range of request.held.offsets)
-      for (const done of this.ledger.progress.doneIn(range)) seat.held.take(...done)
+      for (const done of this.store.progress.doneIn(range)) seat.held.take(...done)
     this.#supply.exclude(seat.held.offsets.ranges())
     roster.add(seat)
     this.#onRosterChanged(!isListed)
@@ -102,7 +102,7 @@ export class Lender {
 
   /** Acknowledgements count even without a seat, because the consumer has processed the records. */
   settle(seat: Seat | undefined, { acks, returns, transaction }: Settlements, number: number): void {
-    const { ledger } = this
+    const { store } = this
     const end = this.#partition.stored.chain.committedEnd
     const known = acks.map(([from, to]) => [from, Math.min(to, end)] as const).filter(([from, to]) => from < to)
     if (transaction === undefined) this.finish(known, seat)
@@ -110,10 +110,10 @@ export class Lender {
       // A record that was delivered twice must be processed by only one transaction.
       const last = known.at(-1)?.[1] ?? 0
       const claimed = transaction.isCumulative && last > 0 ? [[last - 1, last] as const] : known
-      if (claimed.some((range) => ledger.progress.doneIn(range).length > 0)) refuse('conflict')
-      const open = known.flatMap((range) => ledger.progress.openIn(range))
-      ledger.shared.pending = withPending(ledger.shared.pending, transaction, open, this.#partition)
-      ledger.onChanged()
+      if (claimed.some((range) => store.progress.doneIn(range).length > 0)) refuse('conflict')
+      const open = known.flatMap((range) => store.progress.openIn(range))
+      store.shared.pending = withPending(store.shared.pending, transaction, open, this.#partition)
+      store.onChanged()
       this.#release(open, seat)
     }
     if (seat === undefined || number <= seat.settled) return
@@ -122,7 +122,7 @@ export class Lender {
   }
 
   finish(ranges: readonly OffsetRange[], seat?: Seat): void {
-    this.ledger.finish(ranges)
+    this.store.finish(ranges)
     this.#release(ranges, seat)
   }
 
@@ -135,7 +135,7 @@ export class Lender {
     const seat = this.roster.seatOf(id)
     if (!this.roster.has(id)) return
     const first = seat?.held.offsets.first
-    if (isLost && seat?.terms.countsLoss && first !== undefined) this.ledger.progress.addTry(first)
+    if (isLost && seat?.terms.countsLoss && first !== undefined) this.store.progress.addTry(first)
     this.roster.remove(id)
     if (seat !== undefined) this.#takeBackAll(seat)
     seat?.close()
@@ -143,7 +143,7 @@ export class Lender {
   }
 
   describe(): GroupDescription {
-    const { progress, shared } = this.ledger
+    const { progress, shared } = this.store
     const { next, missed, done } = progress
     const end = this.#partition.stored.chain.committedEnd
     const consumers = this.roster.seats.map((seat) => {
@@ -173,7 +173,7 @@ export class Lender {
     for (const id of roster.expired(this.#logs.steady.now(), pausedMs)) this.remove(id, { isLost: true })
     this.#supply?.tick()
     this.#lend()
-    this.ledger.save()
+    this.store.save()
   }
 
   lendSoon(): void {
@@ -187,14 +187,14 @@ export class Lender {
 
   /** Skips the records that have been removed from the log or have expired. */
   skipRemoved(): void {
-    const { ledger } = this
-    const start = Math.max(this.#partition.start, ledger.shared.isTemporary ? 0 : this.#partition.expiredEnd)
-    if (ledger.progress.next >= start) return
-    const { missed } = ledger.progress
-    ledger.skipRemoved(start)
+    const { store } = this
+    const start = Math.max(this.#partition.start, store.shared.isTemporary ? 0 : this.#partition.expiredEnd)
+    if (store.progress.next >= start) return
+    const { missed } = store.progress
+    store.skipRemoved(start)
     const name = partNameOf(this.#partition.topic, this.label.origin, this.#group)
     const { traffic } = this.#logs.topics
-    traffic.ofLog(name, traffic.ofLog(this.#partition.topic)).add('expired', ledger.progress.missed - missed)
+    traffic.ofLog(name, traffic.ofLog(this.#partition.topic)).add('expired', store.progress.missed - missed)
     this.#supply?.onSkipped()
     this.#release([[0, start]])
   }
@@ -208,7 +208,7 @@ export class Lender {
 
   #lend(): void {
     if (this.#isClosed) return
-    const redriven = this.ledger.takeRedriven()
+    const redriven = this.store.takeRedriven()
     this.#supply?.putBack(redriven)
     this.skipRemoved()
     this.#logs.clock.tasks.run('settle a transaction', this.#decideTransactions())
@@ -217,7 +217,7 @@ export class Lender {
     this.#room = roomOf(this.roster.seats)
     if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
     const token = this.#partition.stored.registers.get(memberPrefix + this.#group)?.version ?? 0
-    const [now, { next }] = [this.#logs.steady.now(), this.ledger.progress]
+    const [now, { next }] = [this.#logs.steady.now(), this.store.progress]
     const { seats, isComplete } = this.roster
     for (const seat of seats) seat.respond({ isActive: isComplete ? this.isActive(seat) : undefined, token, next }, now)
     this.#logs.clock.tasks.run('read for a group', this.#supply?.read())
@@ -230,14 +230,14 @@ export class Lender {
   /** Returns false if the unit must go on waiting. */
   #assign(waiting: Waiting): boolean {
     const { unit } = waiting
-    const { progress } = this.ledger
+    const { progress } = this.store
     if (progress.isDone(unit.first) && progress.firstOpenFrom(unit.first) >= unit.end) return true
     if (this.#room <= 0) return false
     const slot = this.#seating.usesSlots ? waiting.slot : undefined
     const seat = this.#seating.choose(unit, slot)
     if (seat === undefined) return false
     const open = waiting.open.flatMap((range) => progress.openIn(range))
-    if (seat === 'none') this.ledger.finish(open)
+    if (seat === 'none') this.store.finish(open)
     if (seat === 'none' || open.length === 0) return true
     const { first, end } = unit
     const tries = progress.triesIn(open)
@@ -261,7 +261,7 @@ export class Lender {
     const others = ranges.filter(([from, to]) => seat?.held.offsets.remove(from, to) !== to - from)
     for (const { held } of others.length > 0 ? this.roster.seats : [])
       for (const [from, to] of others) held.offsets.remove(from, to)
-    if (others.length > 0 && this.ledger.shared.pending.length > 0) this.#supply?.exclude(others)
+    if (others.length > 0 && this.store.shared.pending.length > 0) this.#supply?.exclude(others)
     this.lendSoon()
   }
 
@@ -269,9 +269,9 @@ export class Lender {
     const taken = ranges.flatMap(([from, to]) => seat.held.take(from, to))
     for (const [from, to] of taken) {
       this.#counts.returned += to - from
-      if (isFailure) this.ledger.progress.addTries(from, to, limits.logTriesMax)
+      if (isFailure) this.store.progress.addTries(from, to, limits.logTriesMax)
     }
-    if (isFailure) this.ledger.onChanged()
+    if (isFailure) this.store.onChanged()
     this.#supply?.putBack(taken, delayMs)
     this.lendSoon()
   }
@@ -284,7 +284,7 @@ export class Lender {
   #onRosterChanged(isListChanged: boolean): void {
     const { roster } = this
     const { seats } = roster
-    if (isListChanged) this.ledger.setMembers({ members: roster.members, mode: this.#mode })
+    if (isListChanged) this.store.setMembers({ members: roster.members, mode: this.#mode })
     this.#seating = new Seating(seats, this.#seating)
     // The active consumer is not known while consumers are absent.
     if (roster.isComplete) for (const seat of seats) if (!this.isActive(seat)) this.#takeBackAll(seat)
@@ -298,24 +298,24 @@ export class Lender {
   }
 
   #newSupply(): Supply {
-    const [logs, partition, { ledger }] = [this.#logs, this.#partition, this]
+    const [logs, partition, { store }] = [this.#logs, this.#partition, this]
     const entry = logs.entries.ofTopic(partition.topic)
     const supply = new Supply({
       partition,
-      ledger,
+      store,
       clock: logs.clock,
       honoursDelays: !hasOneActive(this.#mode),
       tombstones: () => (entry && logs.backlogs.settingsOf(entry).compact) || undefined,
       isWanted: () => this.#isWanted(),
       onRead: () => this.#lend(),
     })
-    supply.exclude(ledger.shared.pending.flatMap(({ ranges }) => ranges))
+    supply.exclude(store.shared.pending.flatMap(({ ranges }) => ranges))
     return supply
   }
 
   async #decideTransactions(): Promise<void> {
-    const { ledger } = this
-    const ended = this.#isDeciding ? undefined : ledger.shared.pending.find((each) => hasEnded(this.#partition, each))
+    const { store } = this
+    const ended = this.#isDeciding ? undefined : store.shared.pending.find((each) => hasEnded(this.#partition, each))
     if (ended === undefined) return
     this.#isDeciding = true
     const outcome = await outcomeOf(this.#partition, ended).catch(
@@ -323,9 +323,9 @@ export class Lender {
     )
     this.#isDeciding = false
     if (outcome === undefined || this.#isClosed) return
-    ledger.shared.pending = ledger.shared.pending.filter((each) => each !== ended)
-    ledger.onChanged()
-    if (outcome === 'commit') ledger.finish(ended.ranges)
+    store.shared.pending = store.shared.pending.filter((each) => each !== ended)
+    store.onChanged()
+    if (outcome === 'commit') store.finish(ended.ranges)
     else this.#supply?.putBack(ended.ranges)
     this.lendSoon()
   }

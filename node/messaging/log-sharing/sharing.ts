@@ -3,7 +3,7 @@
  * See docs/internals/logs.md.
  *
  * - On a consumer's peer, `borrower.ts` makes the calls that `calls.ts` lists, and this file serves them on the leader.
- * - `leadership.ts` creates, moves and deletes groups. `lender.ts` runs one group, and `ledger.ts` stores its state.
+ * - `leadership.ts` creates, moves and deletes groups. `lender.ts` runs one group, and `log-progress/` stores its state.
  * - `supply.ts` reads the records, and `seating.ts` chooses their consumers.
  * - `writers.ts` and `registration.ts` give producers unique names and exclusive access.
  */
@@ -147,11 +147,11 @@ export class Sharing {
     })
     this.#serve(calls.settleCall, async (leadership, request) => {
       const lender = leadership.require(request.group)
-      if (request.generation !== lender.ledger.shared.generation) refuse('moved')
+      if (request.generation !== lender.store.shared.generation) refuse('moved')
       const seat = lender.seatOf(request)
       const hasLease = lender.roster.has(request.consumer)
       lender.settle(seat, request, request.number)
-      await lender.ledger.saved()
+      await lender.store.saved()
       // The acknowledgements count, but they are not confirmed, because another consumer may have the same records.
       if (!hasLease) refuse('expired')
       return seat === undefined ? mustJoin : {}
@@ -161,7 +161,7 @@ export class Sharing {
   #serveGroups(): void {
     this.#serve(calls.createCall, async (leadership, { group, ...options }) => {
       const opened = await leadership.open(group, { ...options, isTemporary: false })
-      await opened?.lender.ledger.saved()
+      await opened?.lender.store.saved()
       return opened && { isNew: opened.isNew }
     })
     this.#serve(calls.labelCall, (leadership, { group, properties }) => leadership.relabel(group, properties))

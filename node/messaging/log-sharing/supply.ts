@@ -8,13 +8,13 @@ import { diskErrors } from '../../base/tasks.ts'
 import type { CodecName } from '../../base/types.ts'
 import type { Partition } from '../log/replica/partition.ts'
 import { type OffsetRange, OffsetSet } from '../log-progress/offset-set.ts'
-import type { Ledger } from '../log-progress/progress-store.ts'
+import type { ProgressStore } from '../log-progress/progress-store.ts'
 import { Delays } from './delays.ts'
 import { readUnits, slotOf, type Unit, type UnitsRead } from './units.ts'
 
 export interface SupplyOptions {
   readonly partition: Partition
-  readonly ledger: Ledger
+  readonly store: ProgressStore
   /** The wall clock, on which producers give the times of delivery. */
   readonly clock: Clock
   readonly honoursDelays: boolean
@@ -54,7 +54,7 @@ export class Supply {
 
   constructor(options: SupplyOptions) {
     this.#options = options
-    this.#unread.add(options.ledger.progress.next, Number.MAX_SAFE_INTEGER)
+    this.#unread.add(options.store.progress.next, Number.MAX_SAFE_INTEGER)
   }
 
   get delayed(): number {
@@ -118,12 +118,12 @@ export class Supply {
   }
 
   #nextToRead(): number | undefined {
-    const { partition, ledger, isWanted } = this.#options
+    const { partition, store, isWanted } = this.#options
     const isFull = this.#waiting.length >= limits.logLookAheadMax || this.#bytes >= limits.logGroupWindowBytesMax
     if (this.#isClosed || isFull || !isWanted()) return undefined
     if (this.#delays.rangeCount >= limits.logDelayedMax) this.#dropSkipped()
     for (let offset = this.#unread.first as number; ; offset = this.#unread.first as number) {
-      const open = ledger.progress.firstOpenFrom(offset)
+      const open = store.progress.firstOpenFrom(offset)
       const hasRoom = offset < this.#readTo || this.#delays.rangeCount < limits.logDelayedMax
       if (open === offset) return offset < partition.stored.stableEnd && hasRoom ? offset : undefined
       this.#unread.remove(offset, open)
@@ -132,15 +132,15 @@ export class Supply {
 
   /** A record that came back during the read is not among the units, so it stays unread. */
   #add({ units, hidden, next }: UnitsRead): void {
-    const { ledger, clock, honoursDelays } = this.#options
+    const { store, clock, honoursDelays } = this.#options
     const now = honoursDelays ? clock.now() : Number.POSITIVE_INFINITY
-    ledger.finish(hidden)
+    store.finish(hidden)
     for (const [from, to] of hidden) this.#unread.remove(from, to)
     this.#readTo = Math.max(this.#readTo, next)
     for (const unit of units) {
       // Later units must not overtake such a record.
       if ((this.#unread.first as number) < unit.first) return
-      const open = this.#unread.ranges(unit.first, unit.end).flatMap((range) => ledger.progress.openIn(range))
+      const open = this.#unread.ranges(unit.first, unit.end).flatMap((range) => store.progress.openIn(range))
       this.#unread.remove(unit.first, unit.end)
       // A unit that is due must not overtake units that wait for the tick: clients drop chunks that are out of order.
       const isDelayed = unit.notBefore > now || (honoursDelays && unit.notBefore >= this.#delays.firstTime)
@@ -154,7 +154,7 @@ export class Supply {
 
   /** This takes time for each delay, so it waits until the number of delays matters. */
   #dropSkipped(): void {
-    if (this.#hasSkipped) this.#delays.narrow((range) => this.#options.ledger.progress.openIn(range))
+    if (this.#hasSkipped) this.#delays.narrow((range) => this.#options.store.progress.openIn(range))
     this.#hasSkipped = false
   }
 

@@ -30,7 +30,7 @@ export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'f
   /** Returns the topics of the cluster, and the queues that are open on this peer. */
   known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
   /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
-  met(): Promise<void>
+  refreshRegistry(): Promise<void>
   /** See `Reach`. Increase `changes` when the result changes. */
   isInformed(): boolean
   onRules(queue: TopicName): void
@@ -77,10 +77,10 @@ export class Catalog {
    * undefined, and fetches nothing, if a fetch has just completed.
    */
   refresh(): Promise<void> | undefined {
-    const { clock, met } = this.#options
+    const { clock, refreshRegistry } = this.#options
     if (clock.now() - this.#askedAt < refreshMs) return this.#refreshing
     this.#askedAt = clock.now()
-    const refreshing: Promise<void> = met().finally(() => {
+    const refreshing: Promise<void> = refreshRegistry().finally(() => {
       if (this.#refreshing === refreshing) this.#refreshing = undefined
     })
     this.#refreshing = refreshing

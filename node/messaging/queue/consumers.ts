@@ -12,7 +12,7 @@ import type { Rules } from './rules.ts'
 import { SoleConsumers, type SoleConsumersOptions } from './sole-consumers.ts'
 import type { Usage } from './usage.ts'
 
-export interface SeatsOptions extends Omit<SoleConsumersOptions, 'onLost' | 'onFree'> {
+export interface ConsumersOptions extends Omit<SoleConsumersOptions, 'onLost' | 'onFree'> {
   usage: Usage
   /** The leader of such a queue enforces both rules itself. */
   isOnLog(queue: TopicName): boolean
@@ -41,9 +41,9 @@ interface Candidate {
   evict(error: unknown): void
 }
 
-export class Seats {
+export class Consumers {
   readonly sole: SoleConsumers
-  readonly #options: SeatsOptions
+  readonly #options: ConsumersOptions
   /**
    * For each queue, the consumers that are competing to be the only active consumer, in arrival order. Only the first
    * consumer in a list can be active.
@@ -52,7 +52,7 @@ export class Seats {
   readonly #acquiring = new Set<TopicName>()
   #entered = 0
 
-  constructor(options: SeatsOptions) {
+  constructor(options: ConsumersOptions) {
     this.#options = options
     this.sole = new SoleConsumers({
       ...options,

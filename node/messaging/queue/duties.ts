@@ -113,7 +113,7 @@ export class Duties {
     const isAbandoned = this.#abandoned.has(queue)
     if (!isAbandoned) {
       if (unusedMs === undefined || usage.idleMs(queue) < unusedMs) return afterUse(usage.idleMs(queue))
-      await members.met()
+      await members.triedAll()
       if ((members.ranked(queue)[0] ?? me) !== me) return limits.queueRecheckMs
       // Ask the other peers whether they use the queue. `whileHeld` below checks this again, but it briefly blocks new
       // consumers on all peers. Asking first avoids that block for a queue that is in use.

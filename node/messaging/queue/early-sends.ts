@@ -20,7 +20,7 @@ export interface EarlySendsOptions {
   /** Whether this peer has just started for the first time, and has not yet fetched the registry. */
   isNew(): boolean
   /** Resolves when this peer has fetched the registry, or has stopped waiting for it. */
-  met(): Promise<void>
+  firstFetchEnded(): Promise<void>
 }
 
 export class EarlySends {
@@ -46,7 +46,7 @@ export class EarlySends {
   }
 
   async fetched(): Promise<void> {
-    await this.#options.met()
+    await this.#options.firstFetchEnded()
     this.#isFetched = true
   }
 
@@ -64,7 +64,7 @@ export class EarlySends {
     asked: Confirming,
     send: (timeoutMs: number, heldMs: number) => Promise<Receipt>,
   ): Promise<Receipt> {
-    const { clock, confirmTimeoutMs, met } = this.#options
+    const { clock, confirmTimeoutMs, firstFetchEnded } = this.#options
     const limitBytes = limits.publishQueueBytesMax
     if (this.#heldBytes >= limitBytes) {
       const message = `${limitBytes} bytes are waiting for this peer to join its cluster: await earlier sends`
@@ -72,7 +72,8 @@ export class EarlySends {
     }
     this.#heldBytes += bytes + limits.clientEntryBytes
     const release = () => this.release()
-    if (this.#released === undefined) met().finally(release).catch(clock.tasks.reporting('join', operatingErrors))
+    if (this.#released === undefined)
+      firstFetchEnded().finally(release).catch(clock.tasks.reporting('join', operatingErrors))
     this.#released ??= Promise.withResolvers()
     const { confirm, timeoutMs = confirmTimeoutMs } = asked
     const heldAt = clock.now()

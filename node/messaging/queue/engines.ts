@@ -95,7 +95,7 @@ export class Engines {
   /** Creates a queue on a log for an application. Rejects with `InvalidOption` or `NoMajority`. */
   create(name: TopicName, wanted: Wanted, asked: GroupChange): Promise<void> {
     return this.inTurn(name, async () => {
-      await this.#options.met()
+      await this.#options.refreshRegistry()
       if (!this.needsLog(name, wanted)) return
       if (this.#catalog.has(name))
         throw invalidOption(

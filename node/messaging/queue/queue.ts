@@ -79,7 +79,7 @@ export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bi
   /** Counts the messages of a queue without creating it. */
   countOf(name: string): Promise<number>
   original: RedriveParts['original']
-  rules: Pick<RuleKeeping, 'catalog' | 'intake' | 'seats' | 'usage'>
+  rules: Pick<RuleKeeping, 'catalog' | 'intake' | 'consumers' | 'usage'>
 }
 
 /**
@@ -323,7 +323,7 @@ export class PublicQueue<T> implements Queue<T> {
 
   /**
    * Starts a consumer. Pass `seat` if the caller has already registered the consumer with the queue, by calling
-   * `Seats.enter`.
+   * `Consumers.enter`.
    */
   consume(options: ConsumeOptions = {}, seat?: QueueSeat): QueueConsumer<T> {
     checkNames('consume', options)
@@ -335,7 +335,7 @@ export class PublicQueue<T> implements Queue<T> {
     return new QueueConsumer<T>({
       preparing: this.#prepare(),
       flow: seat === undefined ? this.flow : undefined,
-      takeSeat: () => seat ?? rules.seats.enter(this.name, false),
+      takeSeat: () => seat ?? rules.consumers.enter(this.name, false),
       start: (its) => (findLog() ?? this.backend).consume<T>(codec, own, its),
       onMove: (act) => engines.onMove(this.name, act),
     })

@@ -4,7 +4,7 @@
  * - catalog.ts tracks the existing queues and their rules.
  * - intake.ts applies the rules to each incoming message.
  * - usage.ts tracks the use of each queue across all peers.
- * - seats.ts enforces exclusive consumers and the single active consumer.
+ * - consumers.ts enforces exclusive consumers and the single active consumer.
  * - duties.ts expires messages and deletes unused queues, even if no client is connected.
  * See docs/internals/queues.md.
  */
@@ -29,7 +29,7 @@ import { queueGroup } from '../group/settings.ts'
 import { recordsOf } from '../topic/message.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import { Catalog } from './catalog.ts'
-import { Seats } from './consumers.ts'
+import { Consumers } from './consumers.ts'
 import { Duties } from './duties.ts'
 import { Intake, type IntakeOptions } from './intake.ts'
 import type { NameRace } from './name-race.ts'
@@ -56,7 +56,7 @@ export interface RuleKeepingOptions {
   random: Random
   isHere(peer: PeerId): boolean
   tell(entry: Entry): Promise<void>
-  met(): Promise<void>
+  refreshRegistry(): Promise<void>
   firstSync: FirstSync
   onDead: IntakeOptions['onDead']
   /**
@@ -70,7 +70,7 @@ export class RuleKeeping {
   readonly catalog: Catalog
   readonly intake: Intake
   readonly usage: Usage
-  readonly seats: Seats
+  readonly consumers: Consumers
   readonly #duties: Duties
   readonly #reach: Reach
   readonly #options: RuleKeepingOptions
@@ -112,7 +112,7 @@ export class RuleKeeping {
     })
     this.catalog = catalog
     this.usage = usage
-    this.seats = new Seats({ ...options, usage, rulesOf, isOnLog })
+    this.consumers = new Consumers({ ...options, usage, rulesOf, isOnLog })
     this.intake = new Intake({
       ...options,
       catalog,
@@ -144,7 +144,7 @@ export class RuleKeeping {
    */
   start(): void {
     this.#reach.look()
-    this.seats.sole.withdrawLeftovers()
+    this.consumers.sole.withdrawLeftovers()
     for (const queue of this.catalog.declared()) this.#duties.onRules(queue)
   }
 
@@ -216,7 +216,7 @@ export class RuleKeeping {
 
   onEntry(entry: Entry): void {
     if (!this.#reach.isInformed) this.#reach.look()
-    this.seats.sole.onEntry(entry)
+    this.consumers.sole.onEntry(entry)
     const setting = queueSettingOf(entry)
     if (setting !== undefined) this.#options.queues.engines.onChanged(setting.queue)
     if (setting !== undefined) this.catalog.onSetting(setting.queue, setting.about)
@@ -237,7 +237,7 @@ export class RuleKeeping {
   onPeer(peer: PeerId): void {
     this.#reach.look()
     this.usage.onPeer(peer)
-    this.seats.onPeer()
+    this.consumers.onPeer()
   }
 
   close(): void {

@@ -15,7 +15,7 @@ export interface AutoDeletionOptions {
   /** Returns the exchange's registry entry if the exchange is auto-delete and has no bindings. */
   unboundEntryOf(exchange: TopicName): Entry | undefined
   /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
-  met(): Promise<void>
+  registryFetched(): Promise<void>
   delete(exchange: TopicName): Promise<void>
 }
 
@@ -61,8 +61,8 @@ export class AutoDeletion {
   }
 
   #begin(exchange: TopicName, entry: Entry): void {
-    const { met, unboundEntryOf } = this.#options
-    const running: Promise<void> = met()
+    const { registryFetched, unboundEntryOf } = this.#options
+    const running: Promise<void> = registryFetched()
       .then(() => (unboundEntryOf(exchange) === entry ? this.#options.delete(exchange) : undefined))
       // Ignore a failure. The exchange then remains, and no data is lost.
       .catch(this.#options.clock.tasks.reporting('delete an exchange', operatingErrors))

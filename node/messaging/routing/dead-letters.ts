@@ -44,7 +44,7 @@ const forwardAgainMs = 1_000
 
 export class DeadLetters {
   readonly #options: DeadLettersOptions
-  #met: Promise<void> | undefined
+  #registryFetched: Promise<void> | undefined
   #isForwarding = false
   /** For each dead letter that only some of its destinations have taken, those destinations. A retry skips them. */
   readonly #reached = new Map<string, string[]>()
@@ -93,8 +93,8 @@ export class DeadLetters {
     if (route === undefined || (route.onlyPersistent && letter.headers[jmsHeaders.isTransient] !== undefined)) return
     const { queues, routing } = this.#options
     // Fetch the latest registry once, because a peer that has just started may not know the bindings yet.
-    this.#met ??= Promise.resolve(queues.rules.catalog.refresh())
-    await this.#met
+    this.#registryFetched ??= Promise.resolve(queues.rules.catalog.refresh())
+    await this.#registryFetched
     const name = rules.name ?? nameOf(queue)
     const routes = route.route === undefined ? routesOf(name, letter.headers) : [route.route]
     const exchange = route.exchange as TopicName | undefined

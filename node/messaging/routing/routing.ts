@@ -76,7 +76,7 @@ export interface RoutingOptions {
   /** Sends the entry to the connected peers, and resolves when they have it. */
   tell(entry: Entry): Promise<void>
   /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
-  met(): Promise<void>
+  registryFetched(): Promise<void>
 }
 
 const stored = ['stored'] as const
@@ -99,7 +99,7 @@ export class Routing {
   readonly autoDeletion: AutoDeletion
   readonly #existence: Existence
   #known: RoutingTable | undefined
-  #met: Promise<void> | undefined
+  #registryFetched: Promise<void> | undefined
 
   constructor(options: RoutingOptions) {
     this.#options = options
@@ -469,8 +469,8 @@ export class Routing {
   }
 
   #meet(): Promise<void> {
-    this.#met ??= this.#options.met()
-    return this.#met
+    this.#registryFetched ??= this.#options.registryFetched()
+    return this.#registryFetched
   }
 
   async #put(name: string, value: object | undefined, after: number): Promise<void> {

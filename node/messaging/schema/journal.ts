@@ -19,7 +19,7 @@ import { refused } from './errors.ts'
 export interface JournalParts {
   readonly logs: Logs
   /** Resolves when this peer's registry has what the registries of the connected peers have. */
-  met(): Promise<void> | undefined
+  refreshRegistry(): Promise<void> | undefined
 }
 
 /** This peer's reading of one log. A deleted or recovered log is read anew. */
@@ -132,8 +132,8 @@ export class Journal {
   }
 
   async #refresh(): Promise<boolean> {
-    const { logs, met } = this.#parts
-    if (!this.exists) await met()
+    const { logs, refreshRegistry } = this.#parts
+    if (!this.exists) await refreshRegistry()
     if (logs.isClosed) throw closedError()
     const entry = logs.entries.find(this.#name)
     if (entry === undefined) {

@@ -46,7 +46,7 @@ export interface SubjectParts {
   /** Sends the entry to the connected peers, and resolves when they have it. */
   tell(entry: Entry): Promise<void>
   /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
-  met(): Promise<void>
+  registryFetched(): Promise<void>
   /** Publishes a message, and resolves when it is confirmed. A callback, because the broker is built on this module. */
   publish(namespace: string, publication: Publication, body: Uint8Array): Promise<void>
   /** Whether the user's account is known, and lacks the permission to publish to the subject. */

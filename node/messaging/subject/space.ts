@@ -154,7 +154,7 @@ export class Space {
 
   /** Makes this peer a carrier of the topic, and fetches what its friends have. Rejects with `ReadTimeout`. */
   async #fetch(topic: TopicName, kind?: 'compacted'): Promise<TopicLog> {
-    const { placement, topics, registry, sync, met } = this.parts
+    const { placement, topics, registry, sync, registryFetched } = this.parts
     const wasCarried = placement.isCarried(topic)
     const log = await placement.carry(topic, 'subscribed')
     try {
@@ -163,7 +163,7 @@ export class Space {
         if (!isError(error, 'ReadTimeout') || sync.friends().length > 0) throw error
       })
       if (kind === 'compacted' && !registry.settings(topic).compact) {
-        await met()
+        await registryFetched()
         if (!registry.settings(topic).compact) await registry.configure(topic, { compact: 'bytes' })
       }
       if (this.#isClosed) throw closedError()

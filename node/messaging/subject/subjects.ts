@@ -54,7 +54,7 @@ export class Subjects {
   /** Returns a promise until this peer has fetched the bindings after its start. Await it before calling `route`. */
   whenReady(): Promise<void> | undefined {
     if (this.#hasMet) return undefined
-    this.#meeting ??= this.#parts.met().then(() => {
+    this.#meeting ??= this.#parts.registryFetched().then(() => {
       this.#hasMet = true
     })
     return this.#meeting

@@ -22,7 +22,7 @@ import { Membership } from '../mesh/membership.ts'
 import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
 import { findPeer } from '../mesh/removal.ts'
-import type { Assembly, MessagingRooms, NetworkRooms, Rooms } from './assembly.ts'
+import type { Assembly, MessagingModules, Modules, NetworkModules } from './assembly.ts'
 import { describeProcess } from './describe-process.ts'
 import { watchDisk } from './disk-needs.ts'
 import { assembleMessaging } from './messaging.ts'
@@ -33,18 +33,18 @@ const earlyEventsMs = 1_000
 
 export async function assemble(assembly: Assembly): Promise<void> {
   const network = await assembleNetwork(assembly)
-  assembly.rooms = withAdministration(assembly, { ...network, ...assembleMessaging(assembly, network) })
-  watchDisk(assembly, assembly.rooms)
-  await resume(assembly, assembly.rooms)
+  assembly.modules = withAdministration(assembly, { ...network, ...assembleMessaging(assembly, network) })
+  watchDisk(assembly, assembly.modules)
+  await resume(assembly, assembly.modules)
 }
 
-function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingRooms): Rooms {
+function withAdministration(assembly: Assembly, modules: NetworkModules & MessagingModules): Modules {
   const { options, ports, events, peer, onClose } = assembly
   const { clock, random } = ports
-  const { store, host, presence, entries, exchange, calls, members, friends, sync } = rooms
-  const { placement, topics, groups, logs } = rooms
+  const { store, host, presence, entries, exchange, calls, members, friends, sync } = modules
+  const { placement, topics, groups, logs } = modules
   const tell = (entry: Entry) => exchange.publish(entry)
-  const met = () => topics.joined().then(() => exchange.level())
+  const registryFetched = () => topics.joined().then(() => exchange.level())
   const known = () => [...presence.cards()].map((card) => card.peer)
   const mesh = new Mesh({
     friends,
@@ -54,12 +54,12 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, groups }),
   })
   const membership = new Membership({
-    ...rooms,
+    ...modules,
     me: host.id,
     state: store.state,
     clock: host.clock,
-    isExcluded: (id) => rooms.gate?.keyring.excluded.includes(id) === true,
-    level: met,
+    isExcluded: (id) => modules.gate?.keyring.excluded.includes(id) === true,
+    level: registryFetched,
     events,
     onLimit: events.onLimit,
     drain: () => peer.drain(),
@@ -70,7 +70,14 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     },
   })
   onClose(() => membership.close())
-  const users = new MeshUsers({ registry: entries, random, clock, tell, met, outdated: () => members.outdated() })
+  const users = new MeshUsers({
+    registry: entries,
+    random,
+    clock,
+    tell,
+    registryFetched,
+    outdated: () => members.outdated(),
+  })
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })
@@ -82,24 +89,24 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     connections,
     clock: host.clock,
     load: ports.load,
-    isDelivering: () => rooms.topics.traffic.hasDelivered(limits.fairDeliveringMs),
-    stored: () => storedSizes(rooms),
+    isDelivering: () => modules.topics.traffic.hasDelivered(limits.fairDeliveringMs),
+    stored: () => storedSizes(modules),
   })
   onClose(() => usage.close())
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, tell })
   const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
-  const namespaces = new MeshNamespaces({ ...rooms, users, tell })
+  const namespaces = new MeshNamespaces({ ...modules, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)
   const parameters = new Parameters(entries, users.accounts, tell)
   const inventory = new Inventory({
-    ...rooms,
+    ...modules,
     me: host.id,
     clock,
     connections,
     tenancy,
     others: () => others().filter((id) => !members.isUnreachable(id)),
-    describePeer: () => describeProcess(assembly, rooms, pressure),
+    describePeer: () => describeProcess(assembly, modules, pressure),
   })
   const pressure = new Pressure({
     space: store.space,
@@ -113,7 +120,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
   })
   onClose(() => pressure.close())
   const administration = { pressure, parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
-  const parts = { ...rooms, ...administration, clock, random, endpoints, events, latestStartAt }
+  const parts = { ...modules, ...administration, clock, random, endpoints, events, latestStartAt }
   const scheduler = new Scheduler({
     parts,
     registry: entries,
@@ -123,7 +130,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
   onClose(() => scheduler.close())
   const [broker, application] = [new Broker({ ...parts, namespaces }), new Application(parts, scheduler)]
   return {
-    ...rooms,
+    ...modules,
     mesh,
     membership,
     broker,
@@ -132,7 +139,7 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
     namespaces,
     tenants: new MeshTenants(users, namespaces),
     secret: new MeshSecret({
-      ...rooms,
+      ...modules,
       me: host.id,
       clock: host.clock,
       wallClock: clock,
@@ -145,24 +152,24 @@ function withAdministration(assembly: Assembly, rooms: NetworkRooms & MessagingR
 }
 
 /** Resumes the work that the peer was doing before it last stopped, and starts to look for other peers. */
-async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
+async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   const { options, ports, events, onClose } = assembly
-  const { store, members, friends, placement, routing, temporary, queues, logs, membership } = rooms
+  const { store, members, friends, placement, routing, temporary, queues, logs, membership } = modules
   await membership.catchUp.load()
   await placement.resume(store.state)
-  for (const [topic] of placement.held()) rooms.subjects.onHeld(topic)
+  for (const [topic] of placement.held()) modules.subjects.onHeld(topic)
   await logs.start()
   await members.join()
   // On a full disk, the setting still takes effect, and is saved later.
-  if (options.neverAlone !== undefined) await rooms.secondDisk.set(options.neverAlone).catch(expecting(...diskErrors))
+  if (options.neverAlone !== undefined) await modules.secondDisk.set(options.neverAlone).catch(expecting(...diskErrors))
   membership.departure.look()
   // Finish any deletion of a topic that a crash interrupted.
   await placement.onDeleted()
   // If the peer crashed, the registry can still have entries for its old temporary queues and their bindings.
   routing.temporary.withdrawLeftovers()
   temporary.withdrawLeftovers()
-  rooms.commits.start()
-  rooms.scheduler.start()
+  modules.commits.start()
+  modules.scheduler.start()
   queues.rules.start()
   for (const topic of options.carry) {
     // `FolderInvalid` means that this topic's directory holds another topic's records. That is reported as an event,
@@ -170,13 +177,13 @@ async function resume(assembly: Assembly, rooms: Rooms): Promise<void> {
     await placement.carry(topic, 'carried').catch(expecting('FolderInvalid'))
   }
   for (const address of options.join) friends.join(address)
-  await discover(assembly, rooms)
+  await discover(assembly, modules)
   membership.catchUp.resume()
   const forgetting = ports.clock.after(earlyEventsMs, () => events.stream.forget())
   onClose(() => forgetting.cancel())
 }
 
-async function discover(assembly: Assembly, { host, friends, gate }: Rooms): Promise<void> {
+async function discover(assembly: Assembly, { host, friends, gate }: Modules): Promise<void> {
   assembly.discoveries = assembly.discovery(host, gate?.keyring.mesh ?? '')
   for (const discovery of assembly.discoveries) {
     const self = { id: host.id, addresses: host.addresses() }

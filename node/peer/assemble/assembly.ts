@@ -1,4 +1,4 @@
-/** The state that the steps of a peer's start-up share, and the modules (`Rooms`) that those steps create. */
+/** The state that the steps of a peer's start-up share, and the modules that those steps create. */
 
 import { GrapevineError } from '../../base/errors.ts'
 import type { PeerEvents } from '../../base/peer-events.ts'
@@ -67,13 +67,13 @@ export interface Assembly extends PeerParts {
   /** Registers a cleanup step. The peer runs the steps in reverse order when it closes, even after a failed start. */
   onClose(undo: () => unknown): void
   /** The peer's modules. Undefined until all of them have been created. */
-  rooms: Rooms | undefined
-  /** Set earlier than `rooms`, because `Members` must receive the registry entries that arrive during start-up. */
+  modules: Modules | undefined
+  /** Set earlier than `modules`, because `Members` must receive the registry entries that arrive during start-up. */
   members: Members | undefined
   discoveries: readonly Discovery[]
 }
 
-export interface NetworkRooms {
+export interface NetworkModules {
   store: Store
   key: SigningKey
   hybrid: HybridClock
@@ -98,7 +98,7 @@ export interface NetworkRooms {
   sync: Sync
 }
 
-export interface MessagingRooms {
+export interface MessagingModules {
   placement: ReplicaPlacement
   topics: Topics
   groups: Groups
@@ -117,7 +117,7 @@ export interface MessagingRooms {
   commits: Commits
 }
 
-export interface Rooms extends NetworkRooms, MessagingRooms {
+export interface Modules extends NetworkModules, MessagingModules {
   mesh: Mesh
   membership: Membership
   broker: Broker
@@ -128,7 +128,7 @@ export interface Rooms extends NetworkRooms, MessagingRooms {
   secret: ClusterSecret
 }
 
-export function roomsOf({ rooms }: Assembly): Rooms {
-  if (rooms === undefined) throw new GrapevineError('PeerClosed', 'the peer has not started', {})
-  return rooms
+export function modulesOf({ modules }: Assembly): Modules {
+  if (modules === undefined) throw new GrapevineError('PeerClosed', 'the peer has not started', {})
+  return modules
 }

@@ -6,25 +6,25 @@ import type { Omission, TopicName } from '../../base/types.ts'
 import { isLogTopic, passingKindOf } from '../../base/wire/topic.ts'
 import { parentOf } from '../../cluster/registry/topics.ts'
 import { topicsOf } from '../../messaging/log/catalog/entries.ts'
-import type { Rooms } from './assembly.ts'
+import type { Modules } from './assembly.ts'
 
 const atOnce = 50
 
 /** Calls `snapshot` with the omissions. With `isWhole`, this peer first copies all topics and logs that it can. */
 export async function backUp(
-  rooms: Rooms,
+  modules: Modules,
   isWhole: boolean,
   snapshot: (missing: Omission[]) => Promise<Readable>,
 ): Promise<Readable> {
-  const { placement, logs, members, exchange } = rooms
-  if (isWhole) await members.met().then(() => exchange.current())
-  const topics = await topicsIn(rooms)
+  const { placement, logs, members, exchange } = modules
+  if (isWhole) await members.triedAll().then(() => exchange.current())
+  const topics = await topicsIn(modules)
   const unfetched = new Set<TopicName>()
   const releases: (() => void)[] = []
   try {
     const all = isWhole ? [...topics, ...logs.entries.all().flatMap(topicsOf)] : []
     const fetch = async (topic: TopicName) => {
-      if (!(await (isLogTopic(topic) ? fetchPartition : fetchTopic)(rooms, topic, releases))) unfetched.add(topic)
+      if (!(await (isLogTopic(topic) ? fetchPartition : fetchTopic)(modules, topic, releases))) unfetched.add(topic)
     }
     for (let from = 0; from < all.length; from += atOnce) {
       const outcomes = await Promise.allSettled(all.slice(from, from + atOnce).map(fetch))
@@ -32,20 +32,20 @@ export async function backUp(
     }
     const has = (topic: TopicName) =>
       !unfetched.has(topic) && (isLogTopic(topic) ? logs.partition(topic) !== undefined : placement.isCarried(topic))
-    return await snapshot(omissionsOf(rooms, topics, has))
+    return await snapshot(omissionsOf(modules, topics, has))
   } finally {
     for (const release of releases) release()
   }
 }
 
 /** Lists the topics of the cluster, including those of absent members. Requests and replies are not worth keeping. */
-async function topicsIn({ placement, membership }: Rooms): Promise<TopicName[]> {
+async function topicsIn({ placement, membership }: Modules): Promise<TopicName[]> {
   const ofMembers = (await membership.list.list([])).flatMap(({ topics }) => topics as TopicName[])
   const isLasting = (topic: TopicName) => passingKindOf(topic) === undefined || parentOf(topic) !== undefined
   return [...new Set([...placement.known(), ...ofMembers])].filter((topic) => !isLogTopic(topic) && isLasting(topic))
 }
 
-function omissionsOf({ logs, queues }: Rooms, topics: TopicName[], has: (topic: TopicName) => boolean): Omission[] {
+function omissionsOf({ logs, queues }: Modules, topics: TopicName[], has: (topic: TopicName) => boolean): Omission[] {
   const ofLogs = logs.entries.all().flatMap((entry): Omission[] => {
     const partitions = topicsOf(entry).flatMap((topic, number) => (has(topic) ? [] : number))
     if (partitions.length === 0) return []
@@ -62,8 +62,8 @@ function omissionsOf({ logs, queues }: Rooms, topics: TopicName[], has: (topic: 
 }
 
 /** Resolves with false if no running peer has the topic. */
-async function fetchTopic(rooms: Rooms, topic: TopicName, releases: (() => void)[]): Promise<boolean> {
-  const { placement, topics, membership, presence } = rooms
+async function fetchTopic(modules: Modules, topic: TopicName, releases: (() => void)[]): Promise<boolean> {
+  const { placement, topics, membership, presence } = modules
   const wasCarried = placement.isCarried(topic)
   if (!wasCarried && presence.carriersOf(topic).length === 0) return false
   await placement.carry(topic, 'carried')
@@ -74,7 +74,7 @@ async function fetchTopic(rooms: Rooms, topic: TopicName, releases: (() => void)
 }
 
 /** Resolves with false if the committed records do not arrive. */
-async function fetchPartition({ logs }: Rooms, topic: TopicName, releases: (() => void)[]): Promise<boolean> {
+async function fetchPartition({ logs }: Modules, topic: TopicName, releases: (() => void)[]): Promise<boolean> {
   // A listener keeps the replica from being deleted.
   releases.push(logs.onChange(topic, () => undefined))
   const fetch = async () => {

@@ -2,11 +2,11 @@
 import type { InventoryParts } from '../../broker/inventory/parts.ts'
 import type { Pressure } from '../../broker/pressure.ts'
 import { currentOf } from '../../cluster/secret/keyring.ts'
-import type { Assembly, MessagingRooms, NetworkRooms } from './assembly.ts'
+import type { Assembly, MessagingModules, NetworkModules } from './assembly.ts'
 
 export async function describeProcess(
   { ports, events }: Assembly,
-  { store, logs, gate }: NetworkRooms & MessagingRooms,
+  { store, logs, gate }: NetworkModules & MessagingModules,
   pressure: Pressure,
 ): ReturnType<InventoryParts['describePeer']> {
   const { space } = store

@@ -4,11 +4,11 @@ import type { Batch } from '../../base/wire/head.ts'
 import { commitsTopic, isLogTopic, isSummed, passingKindOf } from '../../base/wire/topic.ts'
 import { topicPrefixes } from '../../messaging/subject/parts.ts'
 import type { Need } from '../../storage/store/space.ts'
-import type { Assembly, MessagingRooms, NetworkRooms } from './assembly.ts'
+import type { Assembly, MessagingModules, NetworkModules } from './assembly.ts'
 
 export function watchDisk(
   { events }: Assembly,
-  { store, presence, members, logs, groups }: NetworkRooms & MessagingRooms,
+  { store, presence, members, logs, groups }: NetworkModules & MessagingModules,
 ): void {
   const { space } = store
   space.needOf = (topic: TopicName, batches: readonly Batch[]): Need => {

@@ -25,10 +25,10 @@ import { SchemaGate } from '../../messaging/topic/schema-gate.ts'
 import { Topics } from '../../messaging/topic/topics.ts'
 import { Traffic } from '../../messaging/topic/traffic.ts'
 import { ZoneCopy } from '../../messaging/topic/zone-copy.ts'
-import { type Assembly, type MessagingRooms, type NetworkRooms, roomsOf } from './assembly.ts'
+import { type Assembly, type MessagingModules, modulesOf, type NetworkModules } from './assembly.ts'
 import { queueHostOf } from './queue-host.ts'
 
-export function assembleMessaging(assembly: Assembly, network: NetworkRooms): MessagingRooms {
+export function assembleMessaging(assembly: Assembly, network: NetworkModules): MessagingModules {
   const { options, ports, events, onClose } = assembly
   const { clock, random, meter } = ports
   const { store, host, presence, absences, entries, exchange, members, claims, friends } = network
@@ -66,12 +66,12 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
         queues.rules.intake.isRefusing(topic) || (options.neverDrop && queues.rules.catalog.kindsOf(topic).length > 0)
       )
     },
-    onFull: (topic) => assembly.rooms?.queues.rules.onFull(topic),
+    onFull: (topic) => assembly.modules?.queues.rules.onFull(topic),
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
       else if (isLogTopic(topic)) logs.beginTicking()
       else if (topic === commitsTopic) commits.onStored()
-      else if (topic === schedulesTopic) assembly.rooms?.scheduler.onStored()
+      else if (topic === schedulesTopic) assembly.modules?.scheduler.onStored()
       else subjects.onHeld(topic)
     },
     onReleased: (topic) => {
@@ -104,8 +104,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     confirmTimeoutMs: options.confirmTimeoutMs,
     discovers: options.discover || joins || friends.remembersAny,
     joins,
-    awaitsMember: () => assembly.rooms?.membership.catchUp.awaitsMember === true,
-    restoring: (control) => assembly.rooms?.membership.catchUp.acknowledgements(control),
+    awaitsMember: () => assembly.modules?.membership.catchUp.awaitsMember === true,
+    restoring: (control) => assembly.modules?.membership.catchUp.acknowledgements(control),
     joinAddresses: () => friends.joins().map(({ address }) => address),
     friendIds: () => friends.ids(),
     mayReachJoin: () => friends.mayReachJoin(),
@@ -129,7 +129,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
   onClose(() => groups.close())
   const patternGroups = new PatternGroups({ ...shared, groups, deadLettersOf: (member) => queues.deadOf(member) })
   onClose(() => patternGroups.close())
-  const met = async () => {
+  const registryFetched = async () => {
     await topics.joined()
     await exchange.level()
   }
@@ -140,7 +140,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     registry: entries,
     temporary: () => temporary,
     rules: () => queues.rules,
-    met,
+    registryFetched,
   })
   onClose(() => routing.autoDeletion.close())
   const race = new NameRace({ claims, members, clock: host.clock })
@@ -163,7 +163,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     clock: host.clock,
     confirmTimeoutMs: options.confirmTimeoutMs,
     isNew: () => exchange.isNew,
-    met: () => topics.searched().then(() => exchange.level()),
+    firstFetchEnded: () => topics.searched().then(() => exchange.level()),
   })
   const queues: Queues = new Queues({
     ...shared,
@@ -176,7 +176,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     steady: host.clock,
     bindings: routing.queues,
     isTemporary: (name) => temporary.has(name),
-    met: () => topics.joined().then(() => exchange.current()),
+    refreshRegistry: () => topics.joined().then(() => exchange.current()),
     firstSync: exchange.firstSync,
     onDead: (...dead) => deadLetters.send(...dead),
     onForwarding: () => deadLetters.forward(),
@@ -188,7 +188,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     queues,
     routing,
     clock,
-    delay: (...letter) => roomsOf(assembly).scheduler.delay(...letter),
+    delay: (...letter) => modulesOf(assembly).scheduler.delay(...letter),
   })
   const requests = new Requests({ ...shared, groups })
   onClose(() => requests.close())
@@ -199,21 +199,26 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     onDeadLetter: (to) => queues.rules.catalog.addKind(to, 'dead-letters'),
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
     routing,
-    met,
+    registryFetched,
     awaited: () => exchange.awaited(),
   })
   onClose(() => logs.close())
   onClose(() => logs.bindings.close())
   const unmet = new UnmetOptions(events, options.strict)
-  const schemas: MeshSchemas = new MeshSchemas({ logs, gate, unmet, met: () => queues.rules.catalog.refresh() })
+  const schemas: MeshSchemas = new MeshSchemas({
+    logs,
+    gate,
+    unmet,
+    refreshRegistry: () => queues.rules.catalog.refresh(),
+  })
   const subjects: Subjects = new Subjects({
     ...shared,
     race,
     bytesMax: ports.disk.bytesMax,
-    met,
-    publish: (...message) => roomsOf(assembly).broker.publishToSubject(...message, { isExempt: true }),
+    registryFetched,
+    publish: (...message) => modulesOf(assembly).broker.publishToSubject(...message, { isExempt: true }),
     isForbidden: (user, namespace, subject) =>
-      roomsOf(assembly).broker.users.accounts.find(user)?.may('write', namespace, subject) === false,
+      modulesOf(assembly).broker.users.accounts.find(user)?.may('write', namespace, subject) === false,
     deleteQueue: async (queue) => {
       await queues.rules.catalog.refresh()
       if (queues.rules.catalog.has(queue)) await groups.deleteQueue(queue)
@@ -230,12 +235,12 @@ export function assembleMessaging(assembly: Assembly, network: NetworkRooms): Me
     openQueue: async (name) => {
       const { catalog } = queues.rules
       if (name === schedulesTopic)
-        return { finish: (receipt) => finishIn(roomsOf(assembly).scheduler.member(), receipt) }
+        return { finish: (receipt) => finishIn(modulesOf(assembly).scheduler.member(), receipt) }
       if (!catalog.has(name)) await catalog.refresh()
       return catalog.has(name) ? queues.openWithCurrentSettings(name) : undefined
     },
   })
   onClose(() => commits.close())
-  const rooms = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...rooms, earlySends, subjects, schemas, commits, secondDisk, unmet }
+  const modules = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
+  return { ...modules, earlySends, subjects, schemas, commits, secondDisk, unmet }
 }

@@ -44,13 +44,13 @@ import { Sync } from '../../network/sync/sync.ts'
 import { HybridClock } from '../../storage/feed/hlc.ts'
 import { identityOf } from '../../storage/store/identity.ts'
 import { openStore } from '../../storage/store/store.ts'
-import { type Assembly, type NetworkRooms, roomsOf } from './assembly.ts'
+import { type Assembly, modulesOf, type NetworkModules } from './assembly.ts'
 import { onRegistryEntry } from './registry-entries.ts'
 
-export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms> {
+export async function assembleNetwork(assembly: Assembly): Promise<NetworkModules> {
   const { options, ports, events, onClose } = assembly
   const { clock, random, meter, tracer } = ports
-  const later = () => roomsOf(assembly)
+  const later = () => modulesOf(assembly)
   const store = await openStore(
     { ...ports, disk: assembly.disk },
     {
@@ -87,7 +87,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     mesh,
     ports: gate?.ports ?? ports,
     onRefused,
-    onHandshakeFailed: (failed) => assembly.rooms?.joining.onHandshakeFailed(failed),
+    onHandshakeFailed: (failed) => assembly.modules?.joining.onHandshakeFailed(failed),
     onTwin,
   })
   onClose(() => host.stop())
@@ -163,10 +163,10 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     onEntry: (entry) => onRegistryEntry(assembly, entry),
     onDropped: (name) => {
       assembly.members?.entries.onDropped(name)
-      assembly.rooms?.routing.onDropped(name)
-      assembly.rooms?.subjects.onDropped(name)
-      assembly.rooms?.schemas.gate.onEntry(name)
-      assembly.rooms?.broker.users.accounts.onEntry(name)
+      assembly.modules?.routing.onDropped(name)
+      assembly.modules?.subjects.onDropped(name)
+      assembly.modules?.schemas.gate.onEntry(name)
+      assembly.modules?.broker.users.accounts.onEntry(name)
     },
     isHere: (peer) => absences.isHere(peer),
     onLimit: events.onLimit,
@@ -178,7 +178,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
     random,
     isLarge: () => presence.isLarge,
     isOutdated: (peer) => presence.card(peer) !== undefined && presence.card(peer)?.storage === undefined,
-    onFirstLevel: () => assembly.rooms?.topics.recheck(),
+    onFirstLevel: () => assembly.modules?.topics.recheck(),
     links: () => friends.links(),
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })
@@ -336,14 +336,14 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkRooms>
 function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]['events'] {
   const { events, ports } = assembly
   return {
-    onConfirmed: (...confirmed) => assembly.rooms?.topics.publishers.onConfirmed(...confirmed),
+    onConfirmed: (...confirmed) => assembly.modules?.topics.publishers.onConfirmed(...confirmed),
     onReplicated: (topic, author) => {
-      const { rooms } = assembly
-      if (ports.disk.isMemory) rooms?.placement.unsent.onStored(topic, author)
+      const { modules } = assembly
+      if (ports.disk.isMemory) modules?.placement.unsent.onStored(topic, author)
       // An author needs a direct connection for its confirmations, even if many peers in memory share few disks.
-      else if (rooms?.members.isMixed) rooms.friends.keep(author)
+      else if (modules?.members.isMixed) modules.friends.keep(author)
     },
-    onMisbehaved: (peer, reason) => assembly.rooms?.friends.misbehaved(peer, reason),
+    onMisbehaved: (peer, reason) => assembly.modules?.friends.misbehaved(peer, reason),
     onFork: (topic, proof) => {
       const { author } = proof.a
       events.emit({ type: 'fork', topic, feed: proof.feed, publisher: author, seq: proof.seq })
@@ -355,7 +355,7 @@ function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]
       events.onStorageError(topic, error)
     },
     onFull: (topic) => events.emit({ type: 'topic-full', topic }),
-    onCompared: (topics) => assembly.rooms?.topics.patterns.watch.onCompared(topics),
+    onCompared: (topics) => assembly.modules?.topics.patterns.watch.onCompared(topics),
   }
 }
 

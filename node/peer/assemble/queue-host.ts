@@ -1,13 +1,13 @@
-/** Gives the log engine of queues what it needs from the other rooms. */
+/** Gives the log engine of queues what it needs from the other modules. */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { KnownControls } from '../../messaging/group/cleanup/other-readers.ts'
 import type { QueueHost } from '../../messaging/queue/backend.ts'
 import { noRules } from '../../messaging/queue/rules.ts'
 import type { DeadLetters } from '../../messaging/routing/dead-letters.ts'
-import type { Rooms } from './assembly.ts'
+import type { Modules } from './assembly.ts'
 
-type Parts = Pick<Rooms, 'queues' | 'groups' | 'topics' | 'placement' | 'presence' | 'host'> & {
+type Parts = Pick<Modules, 'queues' | 'groups' | 'topics' | 'placement' | 'presence' | 'host'> & {
   deadLetters: DeadLetters
 }
 

@@ -98,7 +98,7 @@ export class CatchUp {
     const { me, members, state, clock } = this.#options
     const mayHaveMissed = () =>
       members.cards().length > 1 || members.entries.peers().some((peer) => peer !== me) || members.isJoining
-    if (mayHaveMissed()) await members.met()
+    if (mayHaveMissed()) await members.triedAll()
     while (members.unanswered().length > 0 && !this.#isClosed) await clock.tasks.sleep(lookMs)
     if (mayHaveMissed()) await this.#withMember(() => this.#fetchAll())
     if (this.#isClosed) return

@@ -53,7 +53,7 @@ export class Removal {
   async remove(name: string, options: RemovePeerOptions): Promise<Member> {
     const { force, timeoutMs } = checkOptions(removeOptions, options)
     const { members, memberList, clock, logs, isClosed } = this.#options
-    await members.met()
+    await members.triedAll()
     const all = await memberList.list(await logs())
     // A guest often has the host name of a member.
     const guests = all.some((each) => each.name === name)

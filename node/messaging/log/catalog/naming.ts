@@ -13,7 +13,7 @@ import type { ReplicaId } from '../consensus/replica-id.ts'
 import type { Waits } from '../waits.ts'
 import type { LogEntries, LogEntry } from './entries.ts'
 
-export interface NamingOptions extends Pick<LogsOptions, 'claims' | 'met' | 'awaited'> {
+export interface NamingOptions extends Pick<LogsOptions, 'claims' | 'registryFetched' | 'awaited'> {
   readonly entries: LogEntries
   readonly waits: Waits
   me(): ReplicaId
@@ -40,8 +40,8 @@ export class Naming {
 
   /** Finds the log with this name, or claims the name for a new log. Rejects with `NoMajority` or `NoLog`. */
   async claim(name: TopicName, settings: LogSettings): Promise<Named> {
-    const { entries, waits, me, met } = this.#options
-    if (entries.find(name) === undefined) await met()
+    const { entries, waits, me, registryFetched } = this.#options
+    if (entries.find(name) === undefined) await registryFetched()
     // Look for the log in the registry before claiming the name. Earlier releases created logs without claiming their
     // names, so our claim could succeed although the log exists.
     await this.#fetch(name)
@@ -120,9 +120,9 @@ export class Naming {
    * Rejects with `ReadTimeout` if neither happens in time.
    */
   async #fetch(name: string): Promise<void> {
-    const { entries, waits, met, awaited } = this.#options
+    const { entries, waits, registryFetched, awaited } = this.#options
     // Wait for the first connection, because `awaited` is empty while this peer has no friend.
-    await met()
+    await registryFetched()
     const isKnown = () => entries.find(name) !== undefined || awaited().length === 0
     if ((await waits.until(isKnown, limits.confirmTimeoutMs)) || waits.isClosed) return
     const message = `cannot tell yet whether log ${name} exists, because this peer is still fetching the cluster's metadata. Try again`

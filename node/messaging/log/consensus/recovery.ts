@@ -58,7 +58,7 @@ export class Recovery {
    */
   async recover(entry: LogEntry, isDryRun: boolean): Promise<RecoveredPartition[]> {
     const { me, entries, calls, members, presence, clock, waits } = this.#options
-    await members.met()
+    await members.triedAll()
     const able = members.known().filter(({ peer, isPresent }) => isPresent && !members.departureOf(peer))
     const withDisk = able.filter(({ hasDisk }) => hasDisk)
     const peers = (withDisk.length > 0 ? withDisk : able).map(({ peer }) => peer)

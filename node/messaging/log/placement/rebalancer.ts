@@ -57,7 +57,7 @@ export class Rebalancer {
   async rebalance(options: RebalanceOptions): Promise<Balance> {
     const { dryRun, cancel, bytesPerSecond } = checkOptions(rebalanceOptions, options)
     const { placements } = this.#logs
-    await this.#options.met()
+    await this.#options.registryFetched()
     if (!cancel) placements.checkVersions()
     const partitions = await this.#measureAll()
     const planned = cancel ? this.#stay(partitions) : this.#spread(partitions, bytesPerSecond)

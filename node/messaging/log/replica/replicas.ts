@@ -314,7 +314,7 @@ export class Replicas {
 
   async #copiesFetched(log: TopicLog): Promise<void> {
     const { members, sync } = this.#options
-    await members.met().catch(expecting(...operatingErrors))
+    await members.triedAll().catch(expecting(...operatingErrors))
     // If our log has damaged batches, wait for them to be fetched again from friends, which happens in the background.
     if (members.known().length > 1) await sync.until(() => log.holes().length === 0, limits.repairWaitMs)
     await sync.settled(log.topic, limits.logLeaseMs, 'level')

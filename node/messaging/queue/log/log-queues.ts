@@ -166,22 +166,22 @@ export class LogQueues implements LogEngine {
   }
 
   #serveAll(): void {
-    this.#serve(calls.takeCall, ({ takers }, request, arrivedAt) => takers.take(request, arrivedAt))
+    this.#serve(calls.takeCall, ({ dispatcher }, request, arrivedAt) => dispatcher.take(request, arrivedAt))
     this.#serve(calls.settleCall, async (leader, request) => ({
       lost: await leader.settle(request),
-      inFlight: leader.book.index.counts.lent,
+      inFlight: leader.state.index.counts.lent,
     }))
     this.#serve(calls.countCall, (leader) => leader.count())
     this.#serve(calls.roomCall, async (leader, { bytes, count }) => ({
       hasRoom: leader.act(() => leader.sends.hasRoom(bytes, count)),
     }))
     this.#serve(calls.latestCall, async (leader, { offset }) => {
-      const { index } = leader.book
+      const { index } = leader.state
       const note = leader.act(() => (index.standingOf(offset) === 'dying' ? undefined : index.noteOf(offset)))
       return note ? { latest: { attempt: note.attempt, token: note.token, isOver: note.state !== 'lent' } } : {}
     })
     this.#serve(calls.browseCall, async (leader, { from, max }) => {
-      const { index } = leader.book
+      const { index } = leader.state
       const offsets = leader.act(() => index.offsets(from).filter((offset) => index.standingOf(offset) !== 'dying'))
       return { end: leader.committedEnd, ...(await leader.reader.pack(offsets.take(max))).messages }
     })

@@ -5,7 +5,7 @@ import type { Lane } from '../../../group/index/page.ts'
 import { type Holder, processOf } from '../calls.ts'
 import type { QueueLeader } from './leader.ts'
 
-export interface Seat {
+export interface Consumer {
   readonly priority: number
   /** The credit that the consumer has not used. It counts until `roomUntil`, by when the consumer should ask again. */
   room: number
@@ -18,9 +18,9 @@ export interface Seat {
   busyAt: number
 }
 
-export class Seats {
+export class ConsumerRegistry {
   /** In the order of arrival. */
-  readonly all = new Map<Holder, Seat>()
+  readonly all = new Map<Holder, Consumer>()
   readonly #leader: QueueLeader
   #absentSince = new Map<PeerId, number>()
 
@@ -28,44 +28,44 @@ export class Seats {
     this.#leader = leader
   }
 
-  /** Seats a consumer, or returns the consumer with which it conflicts. */
-  enter(holder: Holder, isExclusive: boolean, priority = 0): Seat | Holder {
-    const { book, isFifo } = this.#leader
+  /** Registers a consumer, or returns the consumer with which it conflicts. */
+  enter(holder: Holder, isExclusive: boolean, priority = 0): Consumer | Holder {
+    const { state, isFifo } = this.#leader
     const known = this.all.get(holder)
     if (known !== undefined) return known
-    const { sole } = book.facts
+    const { sole } = state.facts
     const other = sole?.holder ?? this.all.keys().next().value
     if (other !== undefined && other !== holder && (isExclusive || sole?.isExclusive)) return other
-    if (isExclusive && sole === undefined) book.learn({ sole: { holder, isExclusive } })
-    const lanes = [...((!isFifo && book.held.get(holder)) || [])].flatMap((offset) => book.index.laneOf(offset) ?? [])
-    const seat = { priority, room: 0, roomUntil: 0, lanes: new Set(lanes), reserved: new Set<number>(), busyAt: 0 }
-    this.all.set(holder, seat)
-    return seat
+    if (isExclusive && sole === undefined) state.learn({ sole: { holder, isExclusive } })
+    const lanes = [...((!isFifo && state.held.get(holder)) || [])].flatMap((offset) => state.index.laneOf(offset) ?? [])
+    const consumer = { priority, room: 0, roomUntil: 0, lanes: new Set(lanes), reserved: new Set<number>(), busyAt: 0 }
+    this.all.set(holder, consumer)
+    return consumer
   }
 
   leave(holder: Holder): void {
-    const { book, takers } = this.#leader
+    const { state, dispatcher } = this.#leader
     this.#release(this.all.get(holder))
     this.all.delete(holder)
-    takers.dismiss(holder)
-    if (book.facts.sole?.holder === holder) book.learn({ sole: undefined })
+    dispatcher.dismiss(holder)
+    if (state.facts.sole?.holder === holder) state.learn({ sole: undefined })
   }
 
-  /** Returns the seat of a consumer that keeps its groups. A consumer whose application hangs loses them. */
-  keeperOf(holder: Holder): Seat | undefined {
-    const { book, steadyNow } = this.#leader
-    const seat = this.isActive(holder) ? this.all.get(holder) : undefined
-    if (seat && (book.held.get(holder)?.size || seat.roomUntil > steadyNow)) seat.busyAt = steadyNow
-    return seat && steadyNow - seat.busyAt < limits.logHeardMs ? seat : undefined
+  /** Returns the consumer if it keeps its groups. A consumer whose application hangs loses them. */
+  keeperOf(holder: Holder): Consumer | undefined {
+    const { state, steadyNow } = this.#leader
+    const consumer = this.isActive(holder) ? this.all.get(holder) : undefined
+    if (consumer && (state.held.get(holder)?.size || consumer.roomUntil > steadyNow)) consumer.busyAt = steadyNow
+    return consumer && steadyNow - consumer.busyAt < limits.logHeardMs ? consumer : undefined
   }
 
-  #release(seat: Seat | undefined): void {
-    for (const offset of seat?.reserved ?? []) this.#leader.book.index.reoffer(offset)
-    seat?.reserved.clear()
+  #release(consumer: Consumer | undefined): void {
+    for (const offset of consumer?.reserved ?? []) this.#leader.state.index.reoffer(offset)
+    consumer?.reserved.clear()
   }
 
   isActive(holder: Holder): boolean {
-    return (this.#leader.book.facts.sole?.holder ?? holder) === holder
+    return (this.#leader.state.facts.sole?.holder ?? holder) === holder
   }
 
   /** Whether a consumer with a higher priority has room, or waits to become the single active consumer. */
@@ -73,22 +73,25 @@ export class Seats {
     const { rules, steadyNow } = this.#leader
     return this.all
       .values()
-      .some((seat) => seat.priority > priority && (rules.singleActive || (seat.room > 0 && seat.roomUntil > steadyNow)))
+      .some(
+        (consumer) =>
+          consumer.priority > priority && (rules.singleActive || (consumer.room > 0 && consumer.roomUntil > steadyNow)),
+      )
   }
 
   /** Applies the rule `singleActive`. An outranked consumer stays active until it has settled its messages. */
   chooseActive(): void {
-    const { book, rules } = this.#leader
-    const { sole } = book.facts
+    const { state, rules } = this.#leader
+    const { sole } = state.facts
     if (sole?.isExclusive) return
     if (!rules.singleActive) {
-      if (sole !== undefined) book.learn({ sole: undefined })
+      if (sole !== undefined) state.learn({ sole: undefined })
       return
     }
     const active = sole && this.all.get(sole.holder)
-    if (sole && (!active || book.held.get(sole.holder)?.size || !this.isOutranked(active.priority))) return
+    if (sole && (!active || state.held.get(sole.holder)?.size || !this.isOutranked(active.priority))) return
     const [holder] = this.all.entries().find(([, { priority }]) => !this.isOutranked(priority)) ?? []
-    if (holder !== undefined) book.learn({ sole: { holder, isExclusive: false } })
+    if (holder !== undefined) state.learn({ sole: { holder, isExclusive: false } })
   }
 
   /**
@@ -96,20 +99,20 @@ export class Seats {
    * consumer gets messages only from the leader, and cannot settle a message that was delivered again.
    */
   dropAbsent(): void {
-    const { book, settings, loans, takers } = this.#leader
-    const { sole } = book.facts
-    const lent = settings.keepInFlight ? [] : book.held.keys()
-    const holders = new Set([...this.all.keys(), ...takers.holders, ...lent, ...(sole ? [sole.holder] : [])])
+    const { state, settings, loans, dispatcher } = this.#leader
+    const { sole } = state.facts
+    const lent = settings.keepInFlight ? [] : state.held.keys()
+    const holders = new Set([...this.all.keys(), ...dispatcher.holders, ...lent, ...(sole ? [sole.holder] : [])])
     const absentSince = new Map<PeerId, number>()
     for (const some of Map.groupBy(holders, (holder) => holder.slice(0, holder.lastIndexOf('/'))).values()) {
       if (!this.#isGone(some[0] as Holder, absentSince)) continue
       for (const holder of some) {
         this.leave(holder)
-        if (!settings.keepInFlight) for (const offset of book.held.get(holder) ?? []) loans.takeBack(offset, 'lapsed')
+        if (!settings.keepInFlight) for (const offset of state.held.get(holder) ?? []) loans.takeBack(offset, 'lapsed')
       }
     }
     this.#absentSince = absentSince
-    for (const [holder, seat] of this.all) if (this.keeperOf(holder) === undefined) this.#release(seat)
+    for (const [holder, consumer] of this.all) if (this.keeperOf(holder) === undefined) this.#release(consumer)
   }
 
   #isGone(holder: Holder, absentSince: Map<PeerId, number>): boolean {

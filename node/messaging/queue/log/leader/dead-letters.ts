@@ -42,29 +42,29 @@ export class DeadLetters {
   }
 
   async #forwardAll(): Promise<void> {
-    const { book, logs } = this.#leader
+    const { state, logs } = this.#leader
     while (this.#next.first !== undefined && logs.steady.now() >= this.#pausedUntil) {
       const offsets: number[] = []
       for (let bytes = 0; offsets.length < limits.groupConcurrencyMax && bytes < limits.queueResponseBytes; ) {
         const offset = this.#next.take()
         if (offset === undefined) break
         offsets.push(offset)
-        bytes += book.index.bytesOf(offset)
+        bytes += state.index.bytesOf(offset)
       }
       await this.#leader.attempt('forward dead letters', this.#forwardSome(offsets))
       this.#leader.assertCurrent()
-      const failed = offsets.filter((offset) => book.index.standingOf(offset) === 'dying')
+      const failed = offsets.filter((offset) => state.index.standingOf(offset) === 'dying')
       this.#failed.push(...failed)
       if (failed.length > 0) this.#retryAt = logs.steady.now() + limits.queueDeadRetryMs
       if (failed.length === offsets.length) this.#pausedUntil = this.#retryAt
-      book.ledger.save()
+      state.store.save()
     }
   }
 
   async #forwardSome(offsets: readonly number[]): Promise<void> {
-    const { book, reader, logs } = this.#leader
+    const { state, reader, logs } = this.#leader
     const sending: Promise<void>[] = []
-    await book.ledger.saved()
+    await state.store.saved()
     await reader.each(offsets, this.#leader.committedEnd, (offset, opened, at) => {
       const onFailed = logs.clock.tasks.reporting('forward a dead letter', sendErrors)
       sending.push(this.#send(offset, asOriginal(opened, at), at).catch(onFailed))
@@ -73,8 +73,8 @@ export class DeadLetters {
   }
 
   async #send(offset: number, batch: Opened, at: number): Promise<void> {
-    const { book, queue, host, logs } = this.#leader
-    const note = book.index.noteOf(offset)
+    const { state, queue, host, logs } = this.#leader
+    const note = state.index.noteOf(offset)
     if (note === undefined) return
     const [reason, delivery] = [
       note.state as DeadReason,
@@ -91,7 +91,7 @@ export class DeadLetters {
           host.sendDeadLetter(queue.name, { ...letter, headers: withoutCopyHeader(headers) }, reason),
       },
     )
-    book.finish(offset)
+    state.finish(offset)
     const id = `${delivery.feed}/${delivery.index}`
     logs.queues.emit(queue.name, { type: 'dead-letter', id, reason, time: logs.clock.now() })
   }

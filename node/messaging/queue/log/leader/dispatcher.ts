@@ -5,13 +5,14 @@ import { setRecent } from '../../../../base/wire/maps.ts'
 import type { Lane } from '../../../group/index/page.ts'
 import type { Selection } from '../../../group/index/queue-index.ts'
 import { type Holder, type Messages, processOf, type Taken, type TakeRequest } from '../calls.ts'
-import type { Seat } from './consumer-registry.ts'
+import type { Consumer } from './consumer-registry.ts'
 import type { QueueLeader } from './leader.ts'
 import type { Note } from './queue-state.ts'
 
-interface Taker {
+/** A pull request that waits for messages. */
+interface Pull {
   readonly request: TakeRequest
-  readonly seat: Seat | undefined
+  readonly consumer: Consumer | undefined
   /** The end of the log when the request arrived. */
   readonly end: number
   readonly offsets: number[]
@@ -25,10 +26,10 @@ interface Taker {
 
 const none: Messages = { runs: [] }
 
-export class Takers {
+export class Dispatcher {
   readonly #leader: QueueLeader
   /** The request that has waited longest comes first. */
-  readonly #waiting = new Map<Holder, Taker>()
+  readonly #waiting = new Map<Holder, Pull>()
   /** The consumer that last had each sticky group. */
   readonly #owners = new Map<string, Holder>()
 
@@ -42,55 +43,56 @@ export class Takers {
 
   /** How many more messages the consumers accept. Messages that nobody may take now never count as deliverable. */
   get credit(): number {
-    const { seats, steadyNow, isPaused, book } = this.#leader
-    if (isPaused || book.index.lanes > 0) return 0
+    const { consumers, steadyNow, isPaused, state } = this.#leader
+    if (isPaused || state.index.lanes > 0) return 0
     let credit = 0
-    for (const [holder, { room, roomUntil }] of seats.all)
-      if (roomUntil > steadyNow && seats.isActive(holder)) credit += room
+    for (const [holder, { room, roomUntil }] of consumers.all)
+      if (roomUntil > steadyNow && consumers.isActive(holder)) credit += room
     return credit
   }
 
   async take(request: TakeRequest, arrivedAt: number): Promise<Taken> {
     const leader = this.#leader
-    const seat = request.seat && leader.seats.enter(request.holder, request.seat.isExclusive, request.seat.priority)
+    const consumer =
+      request.seat && leader.consumers.enter(request.holder, request.seat.isExclusive, request.seat.priority)
     const answer =
-      typeof seat === 'string'
-        ? { ...none, rival: processOf(seat).peer }
-        : await leader.act(() => this.#repeat(request) ?? this.#wait(request, seat))
-    if (request.seat?.isExclusive && request.max === 0) await leader.book.ledger.saved()
+      typeof consumer === 'string'
+        ? { ...none, rival: processOf(consumer).peer }
+        : await leader.act(() => this.#repeat(request) ?? this.#wait(request, consumer))
+    if (request.seat?.isExclusive && request.max === 0) await leader.state.store.saved()
     const asOf = request.sentAt + leader.logs.steady.now() - arrivedAt
-    return { ...answer, asOf, visibilityMs: leader.settings.visibilityMs, inFlight: leader.book.index.counts.lent }
+    return { ...answer, asOf, visibilityMs: leader.settings.visibilityMs, inFlight: leader.state.index.counts.lent }
   }
 
   hurry(holder: Holder, number: number): void {
-    const taker = this.#waiting.get(holder)
-    if (taker?.request.number === number) taker.isHurried = true
+    const pull = this.#waiting.get(holder)
+    if (pull?.request.number === number) pull.isHurried = true
   }
 
   dismiss(holder: Holder): void {
-    const taker = this.#waiting.get(holder)
-    if (taker !== undefined) this.#answer(taker)
+    const pull = this.#waiting.get(holder)
+    if (pull !== undefined) this.#answer(pull)
   }
 
   /** Divides the ready messages among the waiting requests, and returns the requests that are complete. */
-  lend(): Taker[] {
-    const { selections, seats, isPaused, isServing, book } = this.#leader
+  lend(): Pull[] {
+    const { selections, consumers, isPaused, isServing, state } = this.#leader
     const all = [...this.#waiting.values()]
-    for (const taker of all) taker.selection = selections.of(taker.request.where, taker.end)
-    const mayLend = isServing && !isPaused && book.index.counts.ready > 0
-    const takers = mayLend ? all.filter(({ seat, request }) => !seat || seats.isActive(request.holder)) : []
-    for (const taker of takers) for (const lane of taker.seat?.lanes ?? []) this.#continue(taker, lane)
-    for (const taker of takers) this.#giveReserved(taker)
-    const ranks = Map.groupBy(takers, ({ seat }) => seat?.priority ?? 0)
+    for (const pull of all) pull.selection = selections.of(pull.request.where, pull.end)
+    const mayLend = isServing && !isPaused && state.index.counts.ready > 0
+    const pulls = mayLend ? all.filter(({ consumer, request }) => !consumer || consumers.isActive(request.holder)) : []
+    for (const pull of pulls) for (const lane of pull.consumer?.lanes ?? []) this.#continue(pull, lane)
+    for (const pull of pulls) this.#giveReserved(pull)
+    const ranks = Map.groupBy(pulls, ({ consumer }) => consumer?.priority ?? 0)
     for (const [priority, equals] of [...ranks].sort(([a], [b]) => b - a)) {
-      let left = seats.isOutranked(priority) ? equals.filter(({ seat }) => seat === undefined) : equals
-      while (left.length > 0) left = left.filter((taker) => this.#takeTurn(taker))
+      let left = consumers.isOutranked(priority) ? equals.filter(({ consumer }) => consumer === undefined) : equals
+      while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull))
     }
     return all.filter(({ offsets, isHurried, selection }) => offsets.length > 0 || (isHurried && selection))
   }
 
-  answer(takers: readonly Taker[]): void {
-    for (const taker of takers) this.#answer(taker)
+  answer(pulls: readonly Pull[]): void {
+    for (const pull of pulls) this.#answer(pull)
   }
 
   close(): void {
@@ -98,7 +100,7 @@ export class Takers {
   }
 
   #repeat({ holder, number, isRepeat }: TakeRequest): Promise<Messages> | undefined {
-    const { held, index, ledger } = this.#leader.book
+    const { held, index, store } = this.#leader.state
     const known = this.#waiting.get(holder)
     if (known?.request.number === number) return known.result.promise
     if (known !== undefined && known.request.number > number) return Promise.resolve(none)
@@ -108,11 +110,11 @@ export class Takers {
       isRepeat || attempt ? [...(held.get(first) ?? [])].filter((at) => index.noteOf(at)?.number === number) : []
     if (offsets.length === 0) return undefined
     // A leader that has been replaced must not repeat its loans, so prove the leadership with a commit.
-    ledger.onChanged()
+    store.onChanged()
     return this.#deliver(first, number, offsets)
   }
 
-  #wait(request: TakeRequest, seat: Seat | undefined): Promise<Messages> {
+  #wait(request: TakeRequest, consumer: Consumer | undefined): Promise<Messages> {
     const leader = this.#leader
     const { holder, number, waitMs, where } = request
     this.dismiss(holder)
@@ -121,101 +123,102 @@ export class Takers {
     const timer = isHurried ? undefined : leader.logs.steady.after(Math.min(waitMs, limits.queuePollMs), hurry)
     const [result, end] = [Promise.withResolvers<Messages>(), leader.committedEnd]
     const taken = { offsets: [], bytes: 0, note: undefined, selection: undefined }
-    this.#waiting.set(holder, { request, seat, end, result, timer, isHurried, ...taken })
-    if (seat !== undefined) {
-      seat.room = where === undefined ? (request.seat?.room ?? 0) : 0
-      seat.roomUntil = Number.POSITIVE_INFINITY
+    this.#waiting.set(holder, { request, consumer, end, result, timer, isHurried, ...taken })
+    if (consumer !== undefined) {
+      consumer.room = where === undefined ? (request.seat?.room ?? 0) : 0
+      consumer.roomUntil = Number.POSITIVE_INFINITY
     }
     return result.promise
   }
 
   /** A consumer gets one message in each turn, and a poll gets all that it wants. Returns whether to go on. */
-  #takeTurn(taker: Taker): boolean {
-    const { book, settings, isFifo } = this.#leader
+  #takeTurn(pull: Pull): boolean {
+    const { state, settings, isFifo } = this.#leader
     do {
-      const offset = hasRoom(taker) ? taker.selection?.ready.take(settings.strictPriority === true) : undefined
+      const offset = hasRoom(pull) ? pull.selection?.ready.take(settings.strictPriority === true) : undefined
       if (offset === undefined) return false
-      const lane = book.index.laneOf(offset)
-      const owner = (lane && this.#ownerOf(lane, offset)) ?? taker
+      const lane = state.index.laneOf(offset)
+      const owner = (lane && this.#ownerOf(lane, offset)) ?? pull
       if ('reserved' in owner) {
         owner.reserved.add(offset)
         continue
       }
       if (!this.#give(owner, offset) || lane === undefined) continue
-      if (isFifo && taker.request.runs) this.#continue(taker, lane)
-      if (!isFifo && owner.seat !== undefined) this.#keep(owner, owner.seat, lane)
-    } while (taker.seat === undefined)
+      if (isFifo && pull.request.runs) this.#continue(pull, lane)
+      if (!isFifo && owner.consumer !== undefined) this.#keep(owner, owner.consumer, lane)
+    } while (pull.consumer === undefined)
     return true
   }
 
-  /** Returns the request of the group's consumer, or its seat if the message must wait until the consumer has room. */
-  #ownerOf({ key }: Lane, offset: number): Taker | Seat | undefined {
+  /** Returns the request of the group's consumer, or the consumer itself if the message must wait for room. */
+  #ownerOf({ key }: Lane, offset: number): Pull | Consumer | undefined {
     const holder = this.#owners.get(key)
-    const [seat, owner] = holder === undefined ? [] : [this.#leader.seats.keeperOf(holder), this.#waiting.get(holder)]
-    if (seat === undefined || owner?.selection?.has(offset) === false) return undefined
-    return owner?.selection && hasRoom(owner) ? owner : seat
+    const [consumer, owner] =
+      holder === undefined ? [] : [this.#leader.consumers.keeperOf(holder), this.#waiting.get(holder)]
+    if (consumer === undefined || owner?.selection?.has(offset) === false) return undefined
+    return owner?.selection && hasRoom(owner) ? owner : consumer
   }
 
-  #giveReserved(taker: Taker): void {
-    const { index } = this.#leader.book
-    const { seat, selection } = taker
-    if (seat === undefined || selection === undefined) return
-    for (const offset of seat.reserved) {
-      if (!hasRoom(taker)) return
-      seat.reserved.delete(offset)
+  #giveReserved(pull: Pull): void {
+    const { index } = this.#leader.state
+    const { consumer, selection } = pull
+    if (consumer === undefined || selection === undefined) return
+    for (const offset of consumer.reserved) {
+      if (!hasRoom(pull)) return
+      consumer.reserved.delete(offset)
       const lane = index.laneOf(offset)
       if (!selection.has(offset)) index.reoffer(offset)
-      else if (lane && index.isOffered(offset) && this.#give(taker, offset)) this.#keep(taker, seat, lane)
+      else if (lane && index.isOffered(offset) && this.#give(pull, offset)) this.#keep(pull, consumer, lane)
     }
   }
 
-  #keep(taker: Taker, seat: Seat, lane: Lane): void {
-    setRecent(this.#owners, lane.key, taker.request.holder, limits.queueGroupOwnersMax)
-    seat.lanes.add(lane)
-    this.#continue(taker, lane)
+  #keep(pull: Pull, consumer: Consumer, lane: Lane): void {
+    setRecent(this.#owners, lane.key, pull.request.holder, limits.queueGroupOwnersMax)
+    consumer.lanes.add(lane)
+    this.#continue(pull, lane)
   }
 
-  /** Lends the next messages of a group whose earlier messages the taker has. */
-  #continue(taker: Taker, lane: Lane): void {
-    const { index } = this.#leader.book
-    const { holder } = taker.request
-    if (lane.lent === 0 || (this.#owners.get(lane.key) ?? holder) !== holder) taker.seat?.lanes.delete(lane)
+  /** Lends the next messages of a group whose earlier messages the pull has. */
+  #continue(pull: Pull, lane: Lane): void {
+    const { index } = this.#leader.state
+    const { holder } = pull.request
+    if (lane.lent === 0 || (this.#owners.get(lane.key) ?? holder) !== holder) pull.consumer?.lanes.delete(lane)
     else
       for (const offset of index.offsetsOf(lane)) {
         if (index.noteOf(offset)?.holder === holder) continue
-        if (!hasRoom(taker) || index.standingOf(offset) !== 'ready' || !taker.selection?.has(offset)) return
-        this.#give(taker, offset)
+        if (!hasRoom(pull) || index.standingOf(offset) !== 'ready' || !pull.selection?.has(offset)) return
+        this.#give(pull, offset)
       }
   }
 
-  #give(taker: Taker, offset: number): boolean {
-    const { loans, book } = this.#leader
-    taker.note = loans.lend(offset, taker.request.holder, taker.request.number, taker.note)
-    if (taker.note === undefined) return false
-    taker.offsets.push(offset)
-    taker.bytes += book.index.bytesOf(offset)
-    if (taker.seat?.room) taker.seat.room--
+  #give(pull: Pull, offset: number): boolean {
+    const { loans, state } = this.#leader
+    pull.note = loans.lend(offset, pull.request.holder, pull.request.number, pull.note)
+    if (pull.note === undefined) return false
+    pull.offsets.push(offset)
+    pull.bytes += state.index.bytesOf(offset)
+    if (pull.consumer?.room) pull.consumer.room--
     return true
   }
 
-  #answer({ request: { holder, number }, seat, offsets, result, timer }: Taker): void {
+  #answer({ request: { holder, number }, consumer, offsets, result, timer }: Pull): void {
     this.#waiting.delete(holder)
     timer?.cancel()
-    if (seat !== undefined) seat.roomUntil = this.#leader.steadyNow + limits.queueImmediateMs
+    if (consumer !== undefined) consumer.roomUntil = this.#leader.steadyNow + limits.queueImmediateMs
     result.resolve(offsets.length === 0 ? none : this.#deliver(holder, number, offsets))
   }
 
   async #deliver(holder: Holder, number: number, offsets: readonly number[]): Promise<Messages> {
     const leader = this.#leader
-    const { book, loans, reader } = leader
+    const { state, loans, reader } = leader
     const isOurs = (offset: number) => {
-      const note = book.index.noteOf(offset)
+      const note = state.index.noteOf(offset)
       return note?.holder === holder && note.number === number
     }
-    await book.ledger.saved()
+    await state.store.saved()
     let packed = new Set<number>()
     try {
-      const found = await reader.pack(offsets.values().filter(isOurs), (offset) => book.index.noteOf(offset))
+      const found = await reader.pack(offsets.values().filter(isOurs), (offset) => state.index.noteOf(offset))
       packed = found.offsets
       return found.messages
     } finally {
@@ -229,6 +232,6 @@ export class Takers {
   }
 }
 
-function hasRoom({ offsets, request, bytes }: Taker): boolean {
+function hasRoom({ offsets, request, bytes }: Pull): boolean {
   return offsets.length < request.max && bytes < limits.queueResponseBytes
 }

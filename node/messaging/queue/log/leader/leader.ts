@@ -1,10 +1,10 @@
 /**
  * Runs one queue, for one period in which this peer leads the queue's log. Inputs change the state within `act`, which
- * then decides. The state runs ahead of the log, so no answer leaves before the ledger has committed what it rests on.
+ * then decides. The state runs ahead of the log, so no answer leaves before the progress store has committed what it rests on.
  *
- * - `book.ts` holds and stores the state, and `loans.ts` moves one message through it.
- * - `sends.ts` admits messages. `takers.ts` delivers them to the consumers of `seats.ts`.
- * - `dead-letters.ts`, `absorber.ts` and `mirror.ts` work in the background.
+ * - `queue-state.ts` holds and stores the state, and `loans.ts` moves one message through it.
+ * - `sends.ts` admits messages. `dispatcher.ts` delivers them to the consumers of `consumer-registry.ts`.
+ * - `dead-letters.ts`, `migration.ts` and `mirror.ts` work in the background.
  */
 import { sleep, waitAtMost } from '../../../../base/async.ts'
 import { limits } from '../../../../base/limits.ts'
@@ -20,13 +20,13 @@ import type { QueueHost } from '../../backend.ts'
 import type { Rules } from '../../rules.ts'
 import { type Counted, type Holder, type Lost, processOf, type SettleRequest } from '../calls.ts'
 import type { QueueLog } from '../catalog.ts'
-import { Seats } from './consumer-registry.ts'
+import { ConsumerRegistry } from './consumer-registry.ts'
 import { DeadLetters } from './dead-letters.ts'
-import { Takers } from './dispatcher.ts'
+import { Dispatcher } from './dispatcher.ts'
 import { Loans } from './loans.ts'
-import { Absorber } from './migration.ts'
+import { Migration } from './migration.ts'
 import { Mirror } from './mirror.ts'
-import { Book } from './queue-state.ts'
+import { QueueState } from './queue-state.ts'
 import { Reader } from './reader.ts'
 import { Selections } from './selections.ts'
 import { Sends } from './sends.ts'
@@ -40,13 +40,13 @@ export class QueueLeader {
   readonly host: QueueHost
   readonly partition: Partition
   readonly queue: QueueLog
-  readonly book: Book
+  readonly state: QueueState
   readonly loans: Loans
-  readonly absorber: Absorber
+  readonly migration: Migration
   readonly mirror: Mirror
   readonly sends = new Sends(this)
-  readonly seats = new Seats(this)
-  readonly takers = new Takers(this)
+  readonly consumers = new ConsumerRegistry(this)
+  readonly dispatcher = new Dispatcher(this)
   readonly selections = new Selections(this)
   readonly reader = new Reader(this)
   readonly deadLetters = new DeadLetters(this)
@@ -59,28 +59,28 @@ export class QueueLeader {
   rules!: Rules
   isPaused = false
   readonly #period: object | undefined
-  #state: 'loading' | 'open' | 'closed' = 'loading'
+  #phase: 'loading' | 'open' | 'closed' = 'loading'
   #wake: Timer | undefined
   #tidiedAt = 0
   /** Identifies the retention period from which the expiries in the index were derived. */
   #retainedSince: number | undefined
 
-  /** A new leader's registers include all changes that it will commit, so the book can be opened at once. */
+  /** A new leader's registers include all changes that it will commit, so the state can be opened at once. */
   constructor(logs: Logs, host: QueueHost, partition: Partition, queue: QueueLog) {
     this.logs = logs
     this.host = host
     this.partition = partition
     this.queue = queue
     this.#period = partition.leadership
-    this.book = new Book(partition)
+    this.state = new QueueState(partition)
     this.loans = new Loans(this)
-    this.absorber = new Absorber(this)
+    this.migration = new Migration(this)
     this.mirror = new Mirror(this)
     this.loaded = new Promise((resolve) => this.run('load a queue', this.#load().then(resolve)))
   }
 
   get isCurrent(): boolean {
-    return this.#state !== 'closed' && this.partition.leadership === this.#period
+    return this.#phase !== 'closed' && this.partition.leadership === this.#period
   }
 
   get isFifo(): boolean {
@@ -88,18 +88,18 @@ export class QueueLeader {
   }
 
   get isMigrating(): boolean {
-    return this.queue.wasClassic && !this.book.facts.isMigrated
+    return this.queue.wasClassic && !this.state.facts.isMigrated
   }
 
   get isServing(): boolean {
-    return this.#state === 'open' && !this.isMigrating
+    return this.#phase === 'open' && !this.isMigrating
   }
 
   get committedEnd(): number {
     return this.partition.stored.chain.committedEnd
   }
 
-  /** Throws `SharingRefused` if the leadership has ended, like the ledger. */
+  /** Throws `SharingRefused` if the leadership has ended, like the progress store. */
   assertCurrent(): void {
     if (!this.isCurrent) refuse('moved')
   }
@@ -114,15 +114,15 @@ export class QueueLeader {
   }
 
   act<T = void>(change?: () => T): T {
-    if (this.#state !== 'open') return change?.() as T
+    if (this.#phase !== 'open') return change?.() as T
     this.#look()
     this.#advance()
     const result = change?.() as T
     this.#advance()
-    this.seats.chooseActive()
-    const served = this.takers.lend()
+    this.consumers.chooseActive()
+    const served = this.dispatcher.lend()
     if (this.isServing) this.sends.dropExcess()
-    this.takers.answer(served)
+    this.dispatcher.answer(served)
     this.deadLetters.forward()
     this.mirror.copy()
     this.#wakeInTime()
@@ -130,16 +130,16 @@ export class QueueLeader {
   }
 
   onCommitted(): void {
-    if (this.book.index.selections.size > 1 || this.book.facts.isRead) queueMicrotask(() => this.act())
+    if (this.state.index.selections.size > 1 || this.state.facts.isRead) queueMicrotask(() => this.act())
   }
 
   /** Call this every `limits.logTickMs`. */
   tick(): void {
-    if (this.#state !== 'open') return
+    if (this.#phase !== 'open') return
     const isTidyDue = this.logs.steady.now() - this.#tidiedAt >= limits.logRetainMs
-    if (isTidyDue || this.book.index.size > 0) this.act(() => this.seats.dropAbsent())
+    if (isTidyDue || this.state.index.size > 0) this.act(() => this.consumers.dropAbsent())
     if (isTidyDue) this.#tidy()
-    this.book.ledger.save()
+    this.state.store.save()
   }
 
   async settle({ acts, hurried, left, isPatient, isRepeat }: SettleRequest): Promise<[number, number, Lost][]> {
@@ -154,23 +154,23 @@ export class QueueLeader {
           if (reason !== undefined && !isOwnWork) lost.push([at, offset, reason])
         }
       }
-      for (const request of hurried) this.takers.hurry(...request)
-      for (const holder of left) this.seats.leave(holder)
+      for (const request of hurried) this.dispatcher.hurry(...request)
+      for (const holder of left) this.consumers.leave(holder)
       // A leader that has been replaced must not answer from its outdated state, so every answer needs a commit.
-      if (acts.length + left.length > 0) this.book.ledger.onChanged()
+      if (acts.length + left.length > 0) this.state.store.onChanged()
     })
     if (isPatient) await sleep(this.logs.steady, patienceMs)
-    await this.book.ledger.saved()
+    await this.state.store.saved()
     return lost
   }
 
   async count(): Promise<Counted> {
-    const { index, held } = this.book
+    const { index, held } = this.state
     this.act()
     const { running } = this.deadLetters
     if (running !== undefined) await waitAtMost(this.logs.steady, limits.queueImmediateMs, running)
     const peers = new Map<PeerId, number>()
-    for (const holder of new Set([...this.seats.all.keys(), ...held.keys()])) {
+    for (const holder of new Set([...this.consumers.all.keys(), ...held.keys()])) {
       const { peer } = processOf(holder)
       peers.set(peer, (peers.get(peer) ?? 0) + (held.get(holder)?.size ?? 0))
     }
@@ -179,51 +179,51 @@ export class QueueLeader {
   }
 
   async purge(id: Holder, keepInFlight: boolean): Promise<number> {
-    const { book } = this
-    const { purges = [] } = book.facts
+    const { state } = this
+    const { purges = [] } = state.facts
     const purge = () => {
-      const before = book.index.size
-      for (const offset of book.index.offsets())
-        if (!keepInFlight || book.index.standingOf(offset) !== 'lent') book.finish(offset)
-      const done = { id, end: this.partition.stored.contents.end, removed: before - book.index.size }
+      const before = state.index.size
+      for (const offset of state.index.offsets())
+        if (!keepInFlight || state.index.standingOf(offset) !== 'lent') state.finish(offset)
+      const done = { id, end: this.partition.stored.contents.end, removed: before - state.index.size }
       this.sends.ids.clear()
-      book.learn({ purges: [...purges, done].slice(-purgesKept) })
+      state.learn({ purges: [...purges, done].slice(-purgesKept) })
       return done
     }
     const { removed } = purges.find((each) => each.id === id) ?? this.act(purge)
-    await book.ledger.saved()
+    await state.store.saved()
     return removed
   }
 
   close(): void {
-    this.#state = 'closed'
+    this.#phase = 'closed'
     this.#wake?.cancel()
-    this.takers.close()
-    this.book.ledger.close()
+    this.dispatcher.close()
+    this.state.store.close()
   }
 
   async #load(): Promise<void> {
-    const { partition, book, logs } = this
+    const { partition, state, logs } = this
     if (!partition.isOpeningCommitted) await new Promise<void>((resolve) => partition.confirm(resolve))
     let next = partition.start
     const scan = async () => {
       this.#look()
       await this.reader.scan(next, this.committedEnd, (offset, { records, head }, at) => {
-        if (offset > next) book.ledger.finish([[next, offset]])
+        if (offset > next) state.store.finish([[next, offset]])
         next = offset + 1
         const record = { value: records.value(at), key: records.key(at), headers: records.headers(at, ownPrefix) }
-        const kind = book.ledger.progress.isDone(offset) ? 'finished' : 'unfinished'
+        const kind = state.store.progress.isDone(offset) ? 'finished' : 'unfinished'
         this.sends.index(offset, record, head.fields.time + records.timeDelta(at), kind)
       })
-      book.ledger.finish([[next, this.committedEnd]])
+      state.store.finish([[next, this.committedEnd]])
       return true
     }
     // A damaged batch is repaired in the background, unless another voter takes over first.
     while (!(await scan().catch(logs.clock.tasks.reporting('load a queue', sharingErrors))) && this.isCurrent)
       await logs.clock.tasks.sleep(limits.logVoteMs)
     this.assertCurrent()
-    book.dropUnusedPages()
-    this.#state = 'open'
+    state.dropUnusedPages()
+    this.#phase = 'open'
     this.tick()
     this.sends.release()
   }
@@ -235,25 +235,25 @@ export class QueueLeader {
     this.settings = host.settingsOf(queue.name, queue.isFifo)
     this.rules = host.rulesOf(queue.name)
     this.isPaused = host.isPaused(queue.name)
-    this.book.index.reoffersFirst = queue.isFifo && this.settings.keepInFlight === true
+    this.state.index.reoffersFirst = queue.isFifo && this.settings.keepInFlight === true
     if (this.#retainedSince === this.rules.retention?.since) return
     this.#retainedSince = this.rules.retention?.since
-    if (this.book.index.size === 0) return
-    this.book.index.clearExpiries()
+    if (this.state.index.size === 0) return
+    this.state.index.clearExpiries()
     this.run('apply a retention period', this.#readExpiries())
   }
 
   /** Reads the expiry of each indexed message again. A message cannot expire until it has been read. */
   async #readExpiries(): Promise<void> {
-    const { book, logs, partition } = this
+    const { state, logs, partition } = this
     const [since, end] = [this.#retainedSince, partition.stored.contents.end]
     let next = 0
     const read = async () => {
       const { committedEnd } = this
-      await this.reader.each(book.index.offsets(next), committedEnd, (offset, { records, head }, at) => {
+      await this.reader.each(state.index.offsets(next), committedEnd, (offset, { records, head }, at) => {
         if (since !== this.#retainedSince) return 'stop'
         const expires = this.sends.expiryOf(records.headers(at, ownPrefix), head.fields.time + records.timeDelta(at))
-        if (expires !== undefined) book.index.setExpiry(offset, expires)
+        if (expires !== undefined) state.index.setExpiry(offset, expires)
         return undefined
       })
       next = committedEnd
@@ -266,13 +266,13 @@ export class QueueLeader {
   }
 
   #advance(): void {
-    this.book.index.advance(this.now, (offset, why) =>
+    this.state.index.advance(this.now, (offset, why) =>
       why === 'expired' ? this.loans.giveUp(offset, why) : this.loans.takeBack(offset, 'lapsed'),
     )
   }
 
   #wakeInTime(): void {
-    const waitMs = this.book.index.wakeAt - this.now
+    const waitMs = this.state.index.wakeAt - this.now
     if (waitMs >= limits.logTickMs) return
     this.#wake ??= this.logs.steady.after(Math.max(wakeMsMin, waitMs), () => {
       this.#wake = undefined
@@ -283,21 +283,21 @@ export class QueueLeader {
   #tidy(): void {
     this.#tidiedAt = this.steadyNow
     this.sends.ids.forgetOld(this.now)
-    this.book.index.tidy()
+    this.state.index.tidy()
     this.selections.tidy()
     this.mirror.tick()
-    this.absorber.tick()
+    this.migration.tick()
     this.#freeDisk()
   }
 
   /** Removes the finished start of the log. If a few old messages keep much more on disk, compacts the log. */
   #freeDisk(): void {
-    const { partition, book } = this
+    const { partition, state } = this
     const end = Math.min(this.committedEnd, this.sends.ids.firstOffset ?? this.committedEnd, this.mirror.needed)
     const progress = partition.stored.registers.committed(progressPrefix + queueGroup)
     if (progress === undefined || end <= partition.start) return
     partition.removeBefore(Math.min(end, Progress.decode(progress).next))
-    const keptBytes = Object.values(book.index.bytes).reduce((sum, bytes) => sum + bytes, 100 * book.index.size)
+    const keptBytes = Object.values(state.index.bytes).reduce((sum, bytes) => sum + bytes, 100 * state.index.size)
     partition.compactBefore(end, limits.queueCompactBytesMin + 2 * keptBytes)
   }
 }

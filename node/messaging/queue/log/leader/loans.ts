@@ -7,23 +7,23 @@ import { receivesMaxOf } from '../../../group/settings.ts'
 import { backoffMsOf } from '../../rules.ts'
 import type { Act, Holder, Lost } from '../calls.ts'
 import type { QueueLeader } from './leader.ts'
-import type { Book, Note } from './queue-state.ts'
+import type { Note, QueueState } from './queue-state.ts'
 
 const undelivered: Note = { state: 'returned', attempt: 0, token: 0, firstAt: 0, until: 0 }
 
 export class Loans {
   readonly #leader: QueueLeader
-  readonly #book: Book
+  readonly #state: QueueState
   #last = undelivered
 
   constructor(leader: QueueLeader) {
     this.#leader = leader
-    this.#book = leader.book
+    this.#state = leader.state
   }
 
   /** Adds a message to the index, in the state that its note describes. */
   add(offset: number, message: Indexed, notBefore: number, note: Note | undefined): void {
-    const { index } = this.#book
+    const { index } = this.#state
     const { now, settings, deadLetters } = this.#leader
     const { state, until } = note ?? undelivered
     // A consumer could not extend its visibility timeouts while the queue had no leader.
@@ -35,7 +35,7 @@ export class Loans {
       deadLetters.add(offset)
     } else if (from > now) index.add(offset, message, 'delayed', from)
     else index.add(offset, message, 'ready')
-    if (note !== undefined) this.#book.restore(offset, note)
+    if (note !== undefined) this.#state.restore(offset, note)
   }
 
   /** Returns the note of a message that was delivered before it moved into the log. */
@@ -51,41 +51,41 @@ export class Loans {
    */
   lend(offset: number, holder: Holder, number: number, like: Note | undefined): Note | undefined {
     const { now, settings, partition } = this.#leader
-    const before = this.#book.index.noteOf(offset) ?? undelivered
+    const before = this.#state.index.noteOf(offset) ?? undelivered
     if (before.attempt >= receivesMaxOf(settings)) return void this.giveUp(offset, 'max-receives')
     const [attempt, firstAt, until] = [before.attempt + 1, before.firstAt || now, now + settings.visibilityMs]
     const token = Math.max(partition.stored.registers.version, before.token) + 1
     const note = this.#shared({ state: 'lent', attempt, token, firstAt, until, holder, number }, like)
-    this.#book.change(offset, 'lent', note, Number.POSITIVE_INFINITY)
+    this.#state.change(offset, 'lent', note, Number.POSITIVE_INFINITY)
     return note
   }
 
   start(offset: number): void {
-    this.#book.index.move(offset, 'lent', this.#leader.now + this.#leader.settings.visibilityMs)
+    this.#state.index.move(offset, 'lent', this.#leader.now + this.#leader.settings.visibilityMs)
   }
 
   /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */
   settle([verb, , , token, ms, evenIfReturned]: Act, offset: number): Lost | undefined {
-    const { index, purgedEnd } = this.#book
+    const { index, purgedEnd } = this.#state
     const [standing, note] = [index.standingOf(offset), index.noteOf(offset)]
     // A consumer cannot know about a purge, so it may settle a purged message.
     if (standing === undefined) return verb === 'finish' || offset < purgedEnd ? undefined : 'settled'
-    if (verb === 'finish') return void this.#book.finish(offset)
+    if (verb === 'finish') return void this.#state.finish(offset)
     if (note?.token !== token) return 'expired'
     if (standing === 'dying') return note.state === verb ? undefined : 'expired'
     if (note.state === 'returned' && !evenIfReturned) return 'settled'
-    if (verb === 'ack') this.#book.finish(offset)
+    if (verb === 'ack') this.#state.finish(offset)
     else if (verb === 'nack') this.takeBack(offset, 'returned', ms)
     else if (verb === 'unused') this.unlend(offset)
     else if (verb !== 'extend') this.giveUp(offset, verb)
-    else this.#book.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until: this.#leader.now + ms }))
+    else this.#state.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until: this.#leader.now + ms }))
     return undefined
   }
 
   /** Takes a message back after a failed delivery. */
   takeBack(offset: number, state: 'lapsed' | 'returned', delayMs = 0): void {
     const { now, settings, rules, logs } = this.#leader
-    const { attempt, token, firstAt } = this.#book.index.noteOf(offset) as Note
+    const { attempt, token, firstAt } = this.#state.index.noteOf(offset) as Note
     if (attempt >= receivesMaxOf(settings)) {
       this.giveUp(offset, 'max-receives')
       return
@@ -93,24 +93,24 @@ export class Loans {
     const waitMs = delayMs || backoffMsOf(rules, attempt, logs.random)
     // As in SQS, a FIFO group whose message has timed out goes behind the other groups.
     if (state === 'returned' ? !settings.keepPlace : settings.keepInFlight && this.#leader.isFifo)
-      this.#book.index.sendToBack(offset)
+      this.#state.index.sendToBack(offset)
     const note = this.#shared({ state, attempt, token, firstAt, until: waitMs > 0 ? now + waitMs : 0 })
-    this.#book.change(offset, waitMs > 0 ? 'delayed' : 'ready', note)
+    this.#state.change(offset, waitMs > 0 ? 'delayed' : 'ready', note)
   }
 
   /** Takes back a message that no application has seen. */
   unlend(offset: number): void {
-    const { attempt, token, firstAt } = this.#book.index.noteOf(offset) as Note
+    const { attempt, token, firstAt } = this.#state.index.noteOf(offset) as Note
     const note = attempt > 1 ? this.#shared({ ...undelivered, attempt: attempt - 1, token, firstAt }) : undefined
-    this.#book.change(offset, 'ready', note)
+    this.#state.change(offset, 'ready', note)
   }
 
   giveUp(offset: number, state: DeadReason): void {
-    const { attempt, token, firstAt } = this.#book.index.noteOf(offset) ?? undelivered
+    const { attempt, token, firstAt } = this.#state.index.noteOf(offset) ?? undelivered
     if (isKept(this.#leader.settings, state)) {
-      this.#book.change(offset, 'dying', this.#shared({ state, attempt, token, firstAt, until: 0 }))
+      this.#state.change(offset, 'dying', this.#shared({ state, attempt, token, firstAt, until: 0 }))
       this.#leader.deadLetters.add(offset)
-    } else this.#book.finish(offset)
+    } else this.#state.finish(offset)
   }
 
   /** Returns `like` if it equals `note`, so that the two messages are stored as one run. */

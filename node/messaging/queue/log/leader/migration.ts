@@ -11,7 +11,7 @@ import type { Member } from '../../../group/member.ts'
 import { copyOf, type Original } from '../../../topic/compaction-copy.ts'
 import type { QueueLeader } from './leader.ts'
 
-export class Absorber {
+export class Migration {
   readonly #leader: QueueLeader
   readonly #marks: Record<FeedId, number>
   #publisher: string | undefined
@@ -22,13 +22,13 @@ export class Absorber {
 
   constructor(leader: QueueLeader) {
     this.#leader = leader
-    this.#marks = { ...leader.book.facts.absorbed }
+    this.#marks = { ...leader.state.facts.absorbed }
   }
 
   onMoved({ feed, index }: Original): void {
     if (index < (this.#marks[feed] ?? 0)) return
     this.#marks[feed] = index + 1
-    this.#leader.book.learn({ absorbed: this.#marks })
+    this.#leader.state.learn({ absorbed: this.#marks })
   }
 
   tick(): void {
@@ -36,13 +36,13 @@ export class Absorber {
     const end = host.topicEndOf(queue.name)
     if (this.#isRunning || (!isMigrating && (end === undefined || end === this.#seenEnd))) return
     this.#isRunning = true
-    const absorbing = this.#absorb().finally(() => {
+    const moving = this.#moveAll().finally(() => {
       this.#isRunning = false
     })
-    this.#leader.run('move messages into a log', absorbing)
+    this.#leader.run('move messages into a log', moving)
   }
 
-  async #absorb(): Promise<void> {
+  async #moveAll(): Promise<void> {
     const leader = this.#leader
     const member = await leader.host.openClassic(leader.queue.name)
     if (leader.isMigrating) await this.#awaitConsumers(member)
@@ -50,9 +50,9 @@ export class Absorber {
     await member.level()
     const remains = member.queue.remains(this.#seenEnd ?? 0)
     for await (const remaining of remains.batches()) await this.#copy(remaining)
-    await leader.book.ledger.saved()
+    await leader.state.store.saved()
     if (leader.isMigrating) {
-      leader.act(() => leader.book.learn({ isMigrated: true }))
+      leader.act(() => leader.state.learn({ isMigrated: true }))
       leader.sends.release()
     }
     await remains.finish()
@@ -95,7 +95,7 @@ export class Absorber {
       await logs.clock.tasks.sleep(limits.logTickMs)
     }
     if (partition.stored.contents.end - leader.committedEnd > limits.groupConcurrencyMax)
-      await leader.book.ledger.saved()
+      await leader.state.store.saved()
   }
 }
 

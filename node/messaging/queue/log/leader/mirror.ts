@@ -21,26 +21,26 @@ export class Mirror {
 
   /** The first offset that the log must keep for the readers. */
   get needed(): number {
-    const { isRead, mirrored = 0 } = this.#leader.book.facts
+    const { isRead, mirrored = 0 } = this.#leader.state.facts
     return isRead ? mirrored : Number.POSITIVE_INFINITY
   }
 
   /** Resolves with the end of the log at the time of the call. */
   async onReader(awaitsCopies: boolean): Promise<number> {
-    const { book, committedEnd, logs } = this.#leader
+    const { state, committedEnd, logs } = this.#leader
     this.#readAt = logs.steady.now()
-    if (!book.facts.isRead) this.#leader.act(() => book.learn({ isRead: true }))
-    await book.ledger.saved()
+    if (!state.facts.isRead) this.#leader.act(() => state.learn({ isRead: true }))
+    await state.store.saved()
     while (awaitsCopies && this.needed < committedEnd) await this.#progress.next()
     return committedEnd
   }
 
   tick(): void {
-    const { book, host, queue, steadyNow } = this.#leader
-    const { isRead = false } = book.facts
+    const { state, host, queue, steadyNow } = this.#leader
+    const { isRead = false } = state.facts
     if (isRead ? steadyNow - this.#readAt < limits.queueReaderMs : host.topicEndOf(queue.name) === undefined) return
     this.#readAt = steadyNow
-    if (host.hasDurableReaders(queue.name) !== isRead) book.learn({ isRead: !isRead })
+    if (host.hasDurableReaders(queue.name) !== isRead) state.learn({ isRead: !isRead })
   }
 
   copy(): void {
@@ -53,7 +53,7 @@ export class Mirror {
   }
 
   async #copyAll(): Promise<void> {
-    const { book, reader, partition, logs, queue } = this.#leader
+    const { state, reader, partition, logs, queue } = this.#leader
     const wait = { confirm: 'auto', timeoutMs: limits.confirmTimeoutMs, needsTopic: true } as const
     while (this.needed < this.#leader.committedEnd) {
       const writes: Promise<unknown>[] = []
@@ -69,7 +69,7 @@ export class Mirror {
         return 'stop'
       })
       await Promise.all(writes)
-      book.learn({ mirrored: end })
+      state.learn({ mirrored: end })
       this.#progress.wake()
     }
   }

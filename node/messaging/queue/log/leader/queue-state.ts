@@ -1,6 +1,6 @@
 /**
  * The state of a queue on its leader: the index of its messages, and a note for each message that was delivered. Every
- * change goes through this class, which stores it with the queue's ledger. The register `loans/FIRST` has the notes of
+ * change goes through this class, which stores it with the queue's progress store. The register `loans/FIRST` has the notes of
  * one page of the index, and the register `queue` has the facts about the whole queue. Both are JSON.
  */
 import { limits } from '../../../../base/limits.ts'
@@ -10,7 +10,7 @@ import { pageSpan, type Standing } from '../../../group/index/page.ts'
 import { QueueIndex } from '../../../group/index/queue-index.ts'
 import { queueGroup } from '../../../group/settings.ts'
 import type { Partition } from '../../../log/replica/partition.ts'
-import { type Attachment, Ledger } from '../../../log-progress/progress-store.ts'
+import { type Attachment, ProgressStore } from '../../../log-progress/progress-store.ts'
 import type { Holder } from '../calls.ts'
 
 /** Messages that were lent together share one note. */
@@ -45,23 +45,23 @@ type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: numbe
 const factsRegister = 'queue'
 const pagePrefix = 'loans/'
 
-export class Book implements Attachment {
+export class QueueState implements Attachment {
   readonly index = new QueueIndex<Note>()
-  readonly ledger: Ledger
+  readonly store: ProgressStore
   /** The messages that each holder has in flight, in the order of their delivery. */
   readonly held = new Map<Holder, Set<number>>()
   readonly #partition: Partition
   readonly #changedPages = new Set<number>()
   #facts: Facts
   #hasNewFacts = false
-  /** Acknowledgements mostly come in order, so the ledger gets them as ranges. */
+  /** Acknowledgements mostly come in order, so the progress store gets them as ranges. */
   #finished: [from: number, to: number][] = []
   #loaded: { first: number; notes: Note[] } | undefined
 
   constructor(partition: Partition) {
     this.#partition = partition
-    this.ledger = Ledger.load(partition, queueGroup) ?? Ledger.start(partition, queueGroup, 0, false)
-    this.ledger.attachment = this
+    this.store = ProgressStore.load(partition, queueGroup) ?? ProgressStore.start(partition, queueGroup, 0, false)
+    this.store.attachment = this
     this.#facts = this.#stored<Facts>(factsRegister) ?? {}
   }
 
@@ -76,7 +76,7 @@ export class Book implements Attachment {
   learn(facts: Facts): void {
     this.#facts = { ...this.#facts, ...facts }
     this.#hasNewFacts = true
-    this.ledger.onChanged()
+    this.store.onChanged()
   }
 
   /** Returns the note that an earlier leader has stored. Call this with ascending offsets. */
@@ -124,11 +124,11 @@ export class Book implements Attachment {
     const last = this.#finished.at(-1)
     if (last?.[1] === offset) last[1]++
     else this.#finished.push([offset, offset + 1])
-    this.ledger.onChanged()
+    this.store.onChanged()
   }
 
   beforeWrite(): void {
-    this.ledger.finish(this.#finished)
+    this.store.finish(this.#finished)
     this.#finished = []
   }
 
@@ -149,7 +149,7 @@ export class Book implements Attachment {
 
   #touch(offset: number): void {
     this.#changedPages.add(offset - (offset % pageSpan))
-    this.ledger.onChanged()
+    this.store.onChanged()
   }
 
   #encode(first: number): Uint8Array {

@@ -31,10 +31,10 @@ export class Selections {
   /** Returns the matching messages, or undefined until the messages before `end` have been examined. */
   of(where: string | undefined, end: number): Selection | undefined {
     const leader = this.#leader
-    if (where === undefined) return leader.book.index.all
+    if (where === undefined) return leader.state.index.all
     const search = getOrAdd(this.#searches, where, () => {
       const [selector, matches] = [checkWhere(where), new OffsetSet()]
-      const selection = leader.book.index.select((offset) => matches.has(offset))
+      const selection = leader.state.index.select((offset) => matches.has(offset))
       return { selector, matches, selection, end: 0, isReading: false, usedAt: 0 }
     })
     search.usedAt = leader.steadyNow
@@ -44,22 +44,22 @@ export class Selections {
 
   /** Forgets finished messages, and the selectors that are no longer in use. */
   tidy(): void {
-    const { book, steadyNow } = this.#leader
+    const { state, steadyNow } = this.#leader
     const keptMs = this.#searches.size > limits.queueSelectorsKept ? limits.logRetainMs : limits.queueIdleMs
     for (const [where, { matches, selection, usedAt }] of this.#searches) {
-      matches.remove(0, book.ledger.progress.next)
-      if (steadyNow - usedAt > keptMs && this.#searches.delete(where)) book.index.selections.delete(selection)
+      matches.remove(0, state.store.progress.next)
+      if (steadyNow - usedAt > keptMs && this.#searches.delete(where)) state.index.selections.delete(selection)
     }
   }
 
   async #read(search: Search): Promise<void> {
-    const { book, reader, committedEnd } = this.#leader
+    const { state, reader, committedEnd } = this.#leader
     search.isReading = true
     try {
-      await reader.each(book.index.offsets(search.end), committedEnd, (offset, opened, at) => {
+      await reader.each(state.index.offsets(search.end), committedEnd, (offset, opened, at) => {
         if (search.selector?.matches(new OpenedRecord(asOriginal(opened, at), at)) === false) return
         search.matches.add(offset, offset + 1)
-        book.index.offer(search.selection, offset)
+        state.index.offer(search.selection, offset)
       })
       search.end = committedEnd
     } finally {

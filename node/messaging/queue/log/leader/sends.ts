@@ -50,14 +50,14 @@ export class Sends implements Screen {
     record: { key, value, headers = noHeaders },
     isForced,
   }: Append['items'][number]): number | 'full' | undefined {
-    const { book, now } = this.#leader
+    const { state, now } = this.#leader
     const attributes = attributesIn(headers)
     const [id, lane] = [this.#idOf(key, attributes), this.#laneOf(key, attributes)]
     const original = id === undefined ? undefined : this.ids.find(id, now)
     if (original !== undefined) return original
-    if (book.index.size >= limits.queueIndexedMax) return 'full'
+    if (state.index.size >= limits.queueIndexedMax) return 'full'
     if (id !== undefined && this.ids.size >= limits.queueRecentIdsMax) return 'full'
-    if (lane !== undefined && book.index.lanes >= limits.queueLanesMax && !book.index.hasLane(lane)) return 'full'
+    if (lane !== undefined && state.index.lanes >= limits.queueLanesMax && !state.index.hasLane(lane)) return 'full'
     return isForced || this.hasRoom(value.length, 1) ? undefined : 'full'
   }
 
@@ -67,21 +67,21 @@ export class Sends implements Screen {
 
   /** Adds a record of the log to the index and to the deduplication ids. */
   index(offset: number, record: RecordInput, time: number, kind: 'new' | 'unfinished' | 'finished'): void {
-    const { book, loans, absorber, now } = this.#leader
+    const { state, loans, migration, now } = this.#leader
     const { key, value, headers = noHeaders } = record
     const attributes = attributesIn(headers)
     const { priority = limits.queuePriority, tenant, notBefore = 0, dedupId } = attributes
     const [id, original] = [this.#idOf(key, attributes), originalIn(headers)]
     // An outage can delay the peer that finishes a commit, so each new leader starts the window of such an id again.
     const sentAt = dedupId?.startsWith(commitDedupPrefix) ? now : (original?.time ?? time)
-    if (id !== undefined && offset >= book.purgedEnd && now - sentAt < limits.queueDedupMs)
+    if (id !== undefined && offset >= state.purgedEnd && now - sentAt < limits.queueDedupMs)
       this.ids.add(id, offset, sentAt)
-    if (original !== undefined) absorber.onMoved(original)
+    if (original !== undefined) migration.onMoved(original)
     const moved = original && headers[movedHeader]
     if (kind === 'finished') return
-    if (moved === 'finished') book.finish(offset)
+    if (moved === 'finished') state.finish(offset)
     else {
-      const note = (kind === 'new' ? undefined : book.storedNoteOf(offset)) ?? loans.noteOfMoved(Number(moved))
+      const note = (kind === 'new' ? undefined : state.storedNoteOf(offset)) ?? loans.noteOfMoved(Number(moved))
       const lane = this.#laneOf(key, attributes)
       const expires = this.expiryOf(headers, time)
       loans.add(offset, { bytes: value.length, priority, expires, tenant, lane }, notBefore, note)
@@ -95,18 +95,18 @@ export class Sends implements Screen {
 
   /** As in RabbitMQ, dead letters that no queue has taken yet count towards the limit. */
   hasRoom(bytes: number, count: number): boolean {
-    const { book, settings, host } = this.#leader
-    const { ready, lent, delayed, dying } = book.index.bytes
+    const { state, settings, host } = this.#leader
+    const { ready, lent, delayed, dying } = state.index.bytes
     if (ready + lent + delayed + dying > host.bytesMax) return false
     if (settings.overflow !== 'reject-publish') return true
-    return !this.#exceeds(count + book.index.counts.dying, bytes + book.index.bytes.dying)
+    return !this.#exceeds(count + state.index.counts.dying, bytes + state.index.bytes.dying)
   }
 
   /** Drops the oldest ready messages of a queue that is above its limit. */
   dropExcess(): void {
-    const { book, settings, loans } = this.#leader
+    const { state, settings, loans } = this.#leader
     if (settings.overflow === 'reject-publish' || !this.#exceeds(0, 0)) return
-    for (const offset of book.index.offsets(0, 'ready')) {
+    for (const offset of state.index.offsets(0, 'ready')) {
       loans.giveUp(offset, 'maxlen')
       if (!this.#exceeds(0, 0)) return
     }
@@ -114,12 +114,12 @@ export class Sends implements Screen {
 
   /** The messages for which a consumer has credit do not count, because they are about to be delivered. */
   #exceeds(count: number, bytes: number): boolean {
-    const { book, settings, takers } = this.#leader
+    const { state, settings, dispatcher } = this.#leader
     const { maxLength, maxBytes } = settings
-    const length = book.index.counts.ready + count
-    const isLarge = book.index.bytes.ready + bytes > (maxBytes || Number.POSITIVE_INFINITY)
+    const length = state.index.counts.ready + count
+    const isLarge = state.index.bytes.ready + bytes > (maxBytes || Number.POSITIVE_INFINITY)
     const excess = isLarge ? length : length - (maxLength || length)
-    return excess > 0 && excess > takers.credit
+    return excess > 0 && excess > dispatcher.credit
   }
 
   #hold(sending: Sending): boolean {
