@@ -22,6 +22,7 @@ const layers: string[][] = [
     'limits',
     'errors',
     'inbox',
+    'listeners',
     'events',
     'types',
     'ports',
@@ -38,21 +39,14 @@ const layers: string[][] = [
   ['members'],
   ['claim'],
   ['topic', 'backup', 'secret', 'invite'],
+  ['log'],
   ['group'],
-  [
-    'queue',
-    'mesh',
-    'routing',
-    'commit',
-    'log',
-    'log-progress',
-    'log-sharing',
-    'log-group',
-    'coordinator',
-    'transaction',
-    'log-binding',
-    'log-api',
-  ],
+  ['log-progress', 'coordinator'],
+  ['log-sharing', 'transaction'],
+  ['queue', 'mesh'],
+  ['routing', 'log-group', 'commit'],
+  ['log-binding'],
+  ['log-api'],
   ['subject', 'schema'],
   ['broker'],
   ['options', 'assemble'],
@@ -273,6 +267,37 @@ test('there is no import cycle', () => {
   }
   for (const path of sources) walk(path, [])
   none(cycles.map((cycle) => `${cycle}: move what both need into a file below them`))
+})
+
+const inMessaging = imports.filter(({ from, to }) => [from, to].every((path) => path.startsWith('node/messaging/')))
+
+test('the replicated log imports none of its users, not even their types', () => {
+  none(
+    inMessaging
+      .filter(({ from, to }) => roomOf(from) === 'log' && !['log', 'topic'].includes(roomOf(to)))
+      .map(({ from, line, to }) => `${from}:${line}: imports ${to}: ask through node/messaging/log/hooks.ts`),
+  )
+})
+
+test('the users of the replicated log do not reach into its replicas', () => {
+  const inner = /\/log\/(replicated-logs|replica\/|snapshot\/|consensus\/(?!replica-id))/
+  none(
+    inMessaging
+      .filter(({ from, to }) => !['log', 'log-api'].includes(roomOf(from)) && inner.test(to))
+      .map(({ from, line, to }) => `${from}:${line}: imports ${to}: use node/messaging/log/contract.ts`),
+  )
+})
+
+test('no cycle spans two subjects of node/messaging, not even through types', () => {
+  const crossing = inMessaging.filter(({ from, to }) => roomOf(from) !== roomOf(to))
+  const bySubject = Map.groupBy(crossing, ({ from }) => roomOf(from))
+  const leadsBack = ({ from, to }: Import) => {
+    const reached = new Set([roomOf(to)])
+    for (const subject of reached) for (const next of bySubject.get(subject) ?? []) reached.add(roomOf(next.to))
+    return reached.has(roomOf(from))
+  }
+  assert.ok(crossing.length > 100)
+  none(crossing.filter(leadsBack).map(({ from, line, to }) => `${from}:${line}: imports ${to}, which leads back`))
 })
 
 test('node/ takes clock and randomness from its ports', () => {

@@ -24,17 +24,10 @@ import type { Right } from './permissions.ts'
 
 export { forAll, inherit } from '../messaging/log/catalog/inheritance.ts'
 export { type OffsetRange, OffsetSet } from '../messaging/log-progress/offset-set.ts'
+export type { SharingRefusal } from '../messaging/log-progress/refusal.ts'
+export { SharingRefused } from '../messaging/log-progress/refusal.ts'
 export type { Borrower, Loan, LoanSink } from '../messaging/log-sharing/borrower.ts'
-export type {
-  Extent,
-  GroupDescription,
-  Pace,
-  Position,
-  SharingRefusal,
-  Terms,
-  TransactionId,
-} from '../messaging/log-sharing/calls.ts'
-export { SharingRefused } from '../messaging/log-sharing/calls.ts'
+export type { Extent, GroupDescription, Pace, Position, Terms, TransactionId } from '../messaging/log-sharing/calls.ts'
 export { openIn } from '../messaging/log-sharing/held.ts'
 export type { Registration } from '../messaging/log-sharing/registration.ts'
 export type { Registered, WriterTerms } from '../messaging/log-sharing/writers.ts'

@@ -9,7 +9,7 @@ import type { BlockQuery } from '../messaging/log/access/block-reads.ts'
 import type { Blocks } from '../messaging/log/access/blocks.ts'
 import type { LogEntry } from '../messaging/log/catalog/entries.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
-import type { PartitionSizes } from '../messaging/log-api/backlogs.ts'
+import type { PartitionSizes } from '../messaging/log/retention/unacknowledged.ts'
 import type { Logs } from '../messaging/log-api/logs.ts'
 import { type AclOperation, clusterName } from './acls.ts'
 import type { Guard } from './guard.ts'
@@ -23,8 +23,8 @@ export type { CommittedOffset } from '../messaging/coordinator/offsets.ts'
 export { type CoordinatorRefusal, CoordinatorRefused } from '../messaging/coordinator/refusal.ts'
 export { BlockRefused } from '../messaging/log/access/appender.ts'
 export { murmur3 } from '../messaging/log/access/key-hash.ts'
+export type { PartitionSizes } from '../messaging/log/retention/unacknowledged.ts'
 export type { BlockRefusal } from '../messaging/log/state/producers.ts'
-export type { PartitionSizes } from '../messaging/log-api/backlogs.ts'
 
 export type LogStoredSettings = StoredSettings
 

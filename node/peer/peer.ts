@@ -65,6 +65,7 @@ import { lazySchemas } from '../broker/schemas.ts'
 import type { MeshUsers } from '../broker/users.ts'
 import { pinningDisk } from '../cluster/backup/pins.ts'
 import type { Claims } from '../cluster/claim/claims.ts'
+import type { ReplicatedLog } from '../messaging/log/contract.ts'
 import type { Bindings } from '../messaging/queue/queue.ts'
 import type { TemporaryQueues } from '../messaging/queue/temporary/queues.ts'
 import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
@@ -135,6 +136,11 @@ class RunningPeer implements Peer {
 
   log<T = unknown>(name: string, options: LogOptions<CodecName> = {}): Log<T> {
     return this.#running.logs.log<T>(name, options)
+  }
+
+  /** The interface of docs/internals/replicated-log.md. It is not part of the public API. */
+  get replicatedLog(): ReplicatedLog {
+    return this.#running.logs
   }
 
   async logs(): Promise<LogSummary[]> {

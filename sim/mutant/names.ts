@@ -21,7 +21,7 @@ export const nameMutants: Mutant[] = [
   },
   {
     name: 'read-behind-the-own-append',
-    file: 'node/messaging/log-api/logs.ts',
+    file: 'node/messaging/log/replicated-logs.ts',
     find: 'onCommitted: (end) => this.reads.onCommitted(topic, end),',
     replace: 'onCommitted: () => undefined,',
     breaks: 'G9',

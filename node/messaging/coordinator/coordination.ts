@@ -8,6 +8,7 @@
  * - `transactions.ts` commits and aborts transactions.
  * - `takeover.ts` merges two coordinators when their clusters meet.
  */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
@@ -16,9 +17,8 @@ import { NamePattern, patternWork } from '../../base/wire/name-pattern.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { coordinatorLog as logName, logTopicOf } from '../../base/wire/topic.ts'
 import type { LogEntry } from '../log/catalog/entries.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { LeaderCall } from '../log/transport/leader-calls.ts'
-import type { Logs } from '../log-api/logs.ts'
+import type { LogContext } from '../log/context.ts'
+import type { LeaderCall, Replica } from '../log/contract.ts'
 import type { Subscription } from './assigned-group.ts'
 import { Journal } from './journal.ts'
 import { placeOf } from './member.ts'
@@ -33,7 +33,7 @@ export type AnswerOf<O extends Operation> = Awaited<ReturnType<CoordinatorState[
 type Outcome = { answer: unknown } | { refusal: CoordinatorRefusal }
 
 interface Running {
-  readonly partition: Partition
+  readonly partition: Replica
   readonly journal: Journal
   readonly takeover: Takeover
   readonly loading: Promise<CoordinatorState | undefined>
@@ -61,13 +61,15 @@ export function coordinatedNameOf(namespace: string, name: string): string {
   return `${encodeURIComponent(namespace)}/${name}`
 }
 
+export type CoordinatorContext = LogContext & { readonly coordination: Coordination }
+
 export class Coordination {
-  readonly #logs: Logs
+  readonly #logs: LogContext
   #creating: Promise<LogEntry> | undefined
   #running: Running | undefined
   #requests = 0
 
-  constructor(logs: Logs) {
+  constructor(logs: LogContext) {
     this.#logs = logs
     logs.calls.serve(operationCall, (partition, { operation, request }) => this.#run(partition, operation, request))
     const handover = new Handover(() => this.#newPublisher())
@@ -81,6 +83,11 @@ export class Coordination {
   /** Whether any peer has ever used the coordinator. */
   get exists(): boolean {
     return this.#logs.entries.find(logName) !== undefined
+  }
+
+  /** Moving the coordinator gains nothing, and repeats the requests that are in progress. */
+  runsOn(topic: TopicName): boolean {
+    return this.#logs.entries.ofTopic(topic)?.name === logName
   }
 
   /** Creates the coordinator's log if necessary, and returns its only partition. Rejects with `NoMajority`. */
@@ -149,7 +156,7 @@ export class Coordination {
     return Buffer.from(this.#logs.random.bytes(8)).toString('hex')
   }
 
-  async #run(partition: Partition, operation: Operation, request: unknown): Promise<Outcome | undefined> {
+  async #run(partition: Replica, operation: Operation, request: unknown): Promise<Outcome | undefined> {
     if (this.#logs.entries.ofTopic(partition.topic) !== this.#logs.entries.find(logName)) return undefined
     const { journal, loading, takeover } = this.#runningOn(partition)
     const state = await loading
@@ -171,7 +178,7 @@ export class Coordination {
     return journal.isCurrent ? outcome : undefined
   }
 
-  #runningOn(partition: Partition): Running {
+  #runningOn(partition: Replica): Running {
     if (this.#running?.partition === partition && this.#running.journal.isCurrent) return this.#running
     this.#stop()
     const journal = new Journal(partition, this.#newPublisher())

@@ -2,7 +2,8 @@
  * Stores the coordinator's state as keyed JSON records in the partition that this peer leads. A journal belongs to one
  * period of leadership, so a deposed coordinator cannot write.
  */
-import type { Partition } from '../log/replica/partition.ts'
+
+import type { Replica } from '../log/contract.ts'
 
 /** A value of undefined deletes the key. */
 export type Change = readonly [key: string, value: object | undefined]
@@ -10,7 +11,7 @@ export type Change = readonly [key: string, value: object | undefined]
 export type JournalRecord = readonly [key: string, value: unknown]
 
 export class Journal {
-  readonly #partition: Partition
+  readonly #partition: Replica
   readonly #leadership: object | undefined
   readonly #publisher: string
   #written = 0
@@ -18,7 +19,7 @@ export class Journal {
   #hasFailed = false
 
   /** `publisher` is a random id of 16 hex digits. */
-  constructor(partition: Partition, publisher: string) {
+  constructor(partition: Replica, publisher: string) {
     this.#partition = partition
     this.#leadership = partition.leadership
     this.#publisher = publisher
@@ -54,7 +55,7 @@ export class Journal {
     const partition = this.#partition
     await this.confirmed()
     const texts = new Map<string, string>()
-    for (let offset = partition.start; offset < partition.stored.chain.committedEnd; ) {
+    for (let offset = partition.start; offset < partition.committedEnd; ) {
       const part = await partition.read(offset)
       if (part === undefined) return undefined
       for (let at = part.indexFrom(offset); at < part.count; at++) {

@@ -3,12 +3,12 @@
  * is sealed before it is read, and deleted after its state is committed here. Each step can be repeated after a crash.
  * See docs/internals/logs.md, "When clusters merge".
  */
+
 import { limits } from '../../base/limits.ts'
 import { coordinatorLog, logTopicOf } from '../../base/wire/topic.ts'
 import type { LogEntry } from '../log/catalog/entries.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { LeaderCall } from '../log/transport/leader-calls.ts'
-import type { Logs } from '../log-api/logs.ts'
+import type { LogContext } from '../log/context.ts'
+import type { LeaderCall, Replica } from '../log/contract.ts'
 import { Journal, type JournalRecord } from './journal.ts'
 import { offsetPrefix } from './offsets.ts'
 import { coordinatorErrors } from './refusal.ts'
@@ -24,14 +24,14 @@ export const handoverCall: LeaderCall<{ from: number }, { records: readonly Jour
 export class Handover {
   readonly #newPublisher: () => string
   /** The records of each sealed journal, sorted by key so that all leaders of the journal number them alike. */
-  readonly #sealed = new WeakMap<Partition, readonly JournalRecord[]>()
+  readonly #sealed = new WeakMap<Replica, readonly JournalRecord[]>()
 
   constructor(newPublisher: () => string) {
     this.#newPublisher = newPublisher
   }
 
   /** The caller must first close the journal of the coordinator that runs on this partition. */
-  async page(partition: Partition, from: number): Promise<{ records: JournalRecord[] } | undefined> {
+  async page(partition: Replica, from: number): Promise<{ records: JournalRecord[] } | undefined> {
     const all = this.#sealed.get(partition) ?? (await this.#seal(partition))
     if (all === undefined) return undefined
     const records: JournalRecord[] = []
@@ -44,7 +44,7 @@ export class Handover {
     return { records }
   }
 
-  async #seal(partition: Partition): Promise<JournalRecord[] | undefined> {
+  async #seal(partition: Replica): Promise<JournalRecord[] | undefined> {
     const journal = new Journal(partition, this.#newPublisher())
     journal.write([sealKey, {}])
     const loaded = await journal.load()
@@ -58,14 +58,14 @@ export class Handover {
 
 /** The side of the surviving coordinator. It lasts for one period of leadership. */
 export class Takeover {
-  readonly #logs: Logs
+  readonly #logs: LogContext
   readonly #journal: Journal
   readonly #adopt: (records: readonly JournalRecord[], log: string) => void
   /** For each superseded log, when its takeover began on the monotonic clock. */
   readonly #since = new Map<string, number>()
   #version: object | undefined
 
-  constructor(logs: Logs, journal: Journal, adopt: (records: readonly JournalRecord[], log: string) => void) {
+  constructor(logs: LogContext, journal: Journal, adopt: (records: readonly JournalRecord[], log: string) => void) {
     this.#logs = logs
     this.#journal = journal
     this.#adopt = adopt
@@ -110,6 +110,6 @@ export class Takeover {
 }
 
 /** Whether the log is a coordinator's log that has lost its name to an older one. */
-export function isSuperseded({ entries }: Logs, entry: LogEntry | undefined): boolean {
+export function isSuperseded({ entries }: LogContext, entry: LogEntry | undefined): boolean {
   return entry?.name === coordinatorLog && entries.find(coordinatorLog)?.id !== entry.id
 }

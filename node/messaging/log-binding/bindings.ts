@@ -2,16 +2,18 @@
  * Binds logs to queues and exchanges. Each binding has a consumer group on its log, and a few peers join that group to
  * forward the records. See docs/internals/logs.md, "Bindings".
  */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
 import { operatingErrors, sendErrors } from '../../base/tasks.ts'
-import type { LogBinding, LogGroup, PeerId, TopicName } from '../../base/types.ts'
+import type { LogBinding, LogGroup, Peer, PeerId, TopicName } from '../../base/types.ts'
 import { nameOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { LogEntry } from '../log/catalog/entries.ts'
-import type { Logs, LogsOptions } from '../log-api/logs.ts'
+import type { LogContext } from '../log/context.ts'
+import type { LogsOptions } from '../log/options.ts'
 import type { Destination } from '../routing/entries.ts'
 import type { Routing } from '../routing/routing.ts'
 import { bindingEntries, bindingPrefixOf, type CheckedBinding, storedBinding } from './entries.ts'
@@ -19,7 +21,7 @@ import { forward } from './forward.ts'
 
 export interface LogBindingsOptions extends Pick<LogsOptions, 'registry' | 'members' | 'tell'> {
   me: PeerId
-  logs: Logs
+  logs: LogContext & Pick<Peer, 'log'>
   routing: Pick<Routing, 'prepare' | 'deletedAt' | 'sendTo'>
 }
 

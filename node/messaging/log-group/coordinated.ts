@@ -1,15 +1,15 @@
 /** Shows the groups of Kafka clients, which the coordinator manages, like the other groups of a log. */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { LogGroupStatus, PeerId, TopicName } from '../../base/types.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
-import { coordinatedNameOf } from '../coordinator/coordination.ts'
+import { type CoordinatorContext, coordinatedNameOf } from '../coordinator/coordination.ts'
 import { partitionKeyOf, placeOf } from '../coordinator/member.ts'
 import { CoordinatorRefused, coordinatorErrors } from '../coordinator/refusal.ts'
 import type { GroupOnLog } from '../coordinator/state.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
-import type { Logs } from '../log-api/logs.ts'
 import { coordinatedPrefix } from './settings.ts'
 
 interface Range {
@@ -18,10 +18,10 @@ interface Range {
 }
 
 export class CoordinatedGroups {
-  readonly #logs: Logs
+  readonly #logs: CoordinatorContext
   readonly #entry: LogEntry
 
-  constructor(logs: Logs, entry: LogEntry) {
+  constructor(logs: CoordinatorContext, entry: LogEntry) {
     this.#logs = logs
     this.#entry = entry
   }
@@ -76,7 +76,7 @@ export class CoordinatedGroups {
   }
 }
 
-function rangesOf(logs: Logs, entry: LogEntry): Promise<Range[]> {
+function rangesOf(logs: CoordinatorContext, entry: LogEntry): Promise<Range[]> {
   const startOf = (topic: TopicName) =>
     logs.partition(topic)?.start ??
     logs.blocks.bounds(topic, limits.logKnownMs).then(({ start }) => start, expecting(...operatingErrors))

@@ -4,21 +4,14 @@
  * Heartbeats are tracked only in memory, and only determine when a member list must change. Each change is a
  * compare-and-set that the partition must commit. A deposed leader therefore cannot change a member list.
  */
+
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Register } from '../log/state/registers.ts'
+import type { MemberReport } from '../log/transport/message.ts'
 import type { RegisterAnswer } from '../log/transport/register-requests.ts'
 import { assign, decodeMembers, encodeMembers, type GroupMemberEntry, peerOfMember } from '../log-progress/members.ts'
-
-/** The heartbeat that each member sends once a second. */
-export interface MemberReport {
-  readonly id: string
-  readonly leaseMs: number
-  /** True if the member has not received a member list yet, so the group may have to be created. */
-  readonly isNew: boolean
-  readonly isLeaving: boolean
-}
 
 export interface CoordinatorOptions {
   readonly clock: Clock

@@ -1,4 +1,5 @@
 /** The public API of a consumer group on an ordered log. */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { endable } from '../../base/inbox.ts'
 import { limits } from '../../base/limits.ts'
@@ -21,8 +22,7 @@ import type { RecordInput } from '../../base/wire/body.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
 import { moveToDeadLetters } from '../group/delivery/dead-letter.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { Logs } from '../log-api/logs.ts'
+import type { Replica } from '../log/contract.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from '../log-progress/members.ts'
 import { Progress, progressPrefix, type Start } from '../log-progress/progress.ts'
 import {
@@ -32,7 +32,8 @@ import {
   redrivenAfter,
   redrivenPrefix,
 } from '../log-progress/redriven.ts'
-import { type SharingMode, SharingRefused } from '../log-sharing/calls.ts'
+import { SharingRefused } from '../log-progress/refusal.ts'
+import type { SharingMode } from '../log-sharing/calls.ts'
 import { browseMax } from '../queue/queue.ts'
 import { redrive } from '../queue/redrive.ts'
 import { checkIds, checkMax, type RedriveOptions } from '../queue/settings.ts'
@@ -40,6 +41,7 @@ import type { Codec } from '../topic/codec.ts'
 import { LogConsumer } from './consumer.ts'
 import { CoordinatedGroups } from './coordinated.ts'
 import { watchMembers } from './events.ts'
+import type { GroupContext } from './groups.ts'
 import { LogMember, type LogMemberOptions } from './member.ts'
 import { Redriver } from './redrive.ts'
 import { checkLogGroupOptions, checkSeek, coordinatedPrefix } from './settings.ts'
@@ -47,11 +49,11 @@ import { positionOf, publicErrorOf, SharedGroup } from './shared-group.ts'
 import { SharedMember } from './shared-member.ts'
 
 export interface LogGroupParts {
-  readonly logs: Logs
+  readonly logs: GroupContext
   readonly codec: Codec
   /** Looks up the log. Rejects with `NoLog` if the log does not exist. */
   find(): Promise<LogEntry>
-  startOf(copy: Partition, time: Date): Promise<number>
+  startOf(copy: Replica, time: Date): Promise<number>
 }
 
 const nothing = new Uint8Array(0)
@@ -121,18 +123,18 @@ export class PublicLogGroup<T> implements LogGroup<T> {
         sendToDeadLetters: async (partition, record, reason, attempts) => {
           await this.#deadLetterSender(entry)(partition, record, reason, attempts)
           const event = { type: 'dead-letter', id: `${partition}/${record.offset}`, reason } as const
-          logs.groupEvents.emit(this.log, this.name, { ...event, time: logs.clock.now() })
+          logs.groups.events.emit(this.log, this.name, { ...event, time: logs.clock.now() })
         },
         onReady: () => consumer.serve(),
         onFailed: (error) => consumer.fail(publicErrorOf(error, this.log, this.name)),
         onLeaving: () => consumer.end(),
         onLeft: () => {
-          logs.members.delete(joined)
+          logs.groups.members.delete(joined)
           this.#members.delete(joined)
         },
       })
       member = joined
-      logs.members.add(joined)
+      logs.groups.members.add(joined)
       this.#members.add(joined)
     }
     if (!consumer.isOver) join().catch((error) => consumer.fail(error))
@@ -211,7 +213,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
 
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
     const max = checkMax('browse', options, browseMax)
-    const dead = await this.#parts.logs.deadLettersIn(this.#settings.deadLetter)
+    const dead = await this.#parts.logs.groups.dead.deadLettersIn(this.#settings.deadLetter)
     return dead.backend.browse<T>({ codec: this.#parts.codec, max, isWanted: (headers) => this.#isOurs(headers) })
   }
 
@@ -220,7 +222,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     const { logs, find } = this.#parts
     const { deadLetter } = this.#settings
     const redriver = new Redriver({ logs, log: this.log, group: this.name, topics: topicsOf(await find()), deadLetter })
-    const dead = await logs.deadLettersIn(deadLetter)
+    const dead = await logs.groups.dead.deadLettersIn(deadLetter)
     const targetOf = (headers: Headers) => (this.#isOurs(headers) ? redriver.send : undefined)
     return redrive(
       { dead, targetOf, original: async () => undefined, lostError: redriver.lostError },
@@ -231,7 +233,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
 
   events(): AsyncIterable<GroupEvent> {
     const { logs, find } = this.#parts
-    const { inbox, end } = logs.groupEvents.listen(this.log, this.name)
+    const { inbox, end } = logs.groups.events.listen(this.log, this.name)
     const watch = async () => {
       const first = topicsOf(await find())[0] as TopicName
       const look = async () => decodeMembers(await this.#readRegister(first, `${memberPrefix}${this.name}`)).members
@@ -305,11 +307,11 @@ export class PublicLogGroup<T> implements LogGroup<T> {
         this.#joining = undefined
       },
       onLeft: () => {
-        logs.members.delete(member)
+        logs.groups.members.delete(member)
         this.#members.delete(member)
       },
     })
-    logs.members.add(member)
+    logs.groups.members.add(member)
     this.#members.add(member)
     return member
   }
@@ -322,7 +324,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     return (partition, { batch, at, offset }, reason, attempts) => {
       const delivery = { feed: logTopicOf(id, partition) as string as FeedId, index: offset }
       const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts }
-      const send = (letter: RecordInput) => this.#parts.logs.sendDeadLetter(this.#settings.deadLetter, letter)
+      const send = (letter: RecordInput) =>
+        this.#parts.logs.groups.dead.sendDeadLetter(this.#settings.deadLetter, letter)
       return moveToDeadLetters({ delivery, batch, at }, { send, ...cause })
     }
   }

@@ -14,7 +14,7 @@ import type { DeadReason, FeedId } from '../../base/types.ts'
 import type { Settler } from '../group/delivery/delivery.ts'
 import { leaseLost } from '../group/delivery/lease-lost.ts'
 import { receivesMaxOf } from '../group/settings.ts'
-import type { Partition } from '../log/replica/partition.ts'
+import type { Replica } from '../log/contract.ts'
 import type { RegisterAnswer } from '../log/transport/register-requests.ts'
 import type { Holder, Progress } from '../log-progress/progress.ts'
 import { ReadAhead } from './read-ahead.ts'
@@ -56,7 +56,7 @@ export interface HoldingOptions {
   readonly register: string
   /** The name of the register that lists the group's redriven records. */
   readonly redrivenRegister: string
-  readonly copy: Partition
+  readonly copy: Replica
   readonly clock: Clock
   readonly leaseMs: number
   readonly maxReceives: number
@@ -212,7 +212,7 @@ export class Holding implements DeliverySource {
   onCommitted(): void {
     if (this.#isOver) return
     const { copy, register } = this.#options
-    const known = copy.stored.registers.committed(register)
+    const known = copy.registers.committed(register)
     // A newer version of the progress means that another member has taken the partition, unless our own write is
     // pending. In that case the version may be ours, because we can see the commit before the response to our write.
     if (this.#writing === undefined && known !== undefined && known.version > this.#version) this.#lose('taken')

@@ -5,22 +5,23 @@
  * The member stops delivering records if the coordinator has not responded for most of the lease duration. So a member
  * that is cut off by a network partition stops before another member takes over. See docs/internals/logs.md.
  */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { awaitedElsewhere, expecting, operatingErrors } from '../../base/tasks.ts'
 import type { DeadReason, GroupEvent, TopicName } from '../../base/types.ts'
 import { peerOf } from '../log/consensus/replica-id.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { Logs } from '../log-api/logs.ts'
+import type { Replica } from '../log/contract.ts'
 import { decodeMembers, type MemberList, memberIdOf, memberPrefix, peerOfMember } from '../log-progress/members.ts'
 import { Progress, progressPrefix } from '../log-progress/progress.ts'
 import { Redriven, redrivenPrefix } from '../log-progress/redriven.ts'
+import type { GroupContext } from './groups.ts'
 import { Holding, type LogDelivery } from './holding.ts'
 import type { OpenRecord } from './window.ts'
 
 export interface LogMemberOptions {
-  readonly logs: Logs
+  readonly logs: GroupContext
   readonly log: TopicName
   readonly group: string
   /** Returns the topic that stores a partition of the log. */
@@ -28,7 +29,7 @@ export interface LogMemberOptions {
   readonly leaseMs: number
   readonly maxReceives: number
   /** Returns the offset of the first record that was appended at or after `time`. */
-  startOf(copy: Partition, time: Date): Promise<number>
+  startOf(copy: Replica, time: Date): Promise<number>
   sendToDeadLetters(partition: number, record: OpenRecord, reason: DeadReason, attempts: number): Promise<void>
   /** Called when the member starts to leave. From then on, the member accepts no more consumers. */
   onLeaving(): void
@@ -44,7 +45,7 @@ interface MemberConsumer {
 }
 
 interface Copy {
-  readonly partition: Partition
+  readonly partition: Replica
   off(): void
 }
 
@@ -256,7 +257,7 @@ export class LogMember {
    * Clears the holder in the group's stored progress for a partition, if that holder is this member. Other members can
    * then take over the partition.
    */
-  async #clearHolder(number: number, { topic }: Partition): Promise<void> {
+  async #clearHolder(number: number, { topic }: Replica): Promise<void> {
     const { logs, group } = this.#options
     const name = `${progressPrefix}${group}`
     const { register } = await logs.setRegister(topic, { name, value: new Uint8Array(0) })
@@ -269,10 +270,10 @@ export class LogMember {
     this.#possiblyHeld.delete(number)
   }
 
-  async #take(number: number, copy: Partition): Promise<void> {
+  async #take(number: number, copy: Replica): Promise<void> {
     const { logs, group, startOf } = this.#options
     const name = `${progressPrefix}${group}`
-    const here = copy.stored.registers.committed(name)
+    const here = copy.registers.committed(name)
     if (here !== undefined && this.#isHeld(Progress.decode(here))) return
     // Read the stored progress from the leader, because the local replica may be out of date. Despite its name,
     // `setRegister` only reads the register if the request has no `expect` field.
@@ -287,7 +288,7 @@ export class LogMember {
       if (this.#isHeld(progress)) return
       const isFree = progress.holder === undefined || progress.holder.member === this.id
       if (progress.time !== undefined) progress.begin(await startOf(copy, new Date(progress.time)))
-      if (!isFree) progress.countFailure(copy.stored.chain.committedEnd)
+      if (!isFree) progress.countFailure(copy.committedEnd)
       const holder = { member: this.id, list: this.#list.version }
       const value = progress.encode(register.version, holder)
       this.#possiblyHeld.add(number)
@@ -326,7 +327,7 @@ export class LogMember {
       onReleased: () => this.#possiblyHeld.delete(number),
       onOver: () => {
         this.#holdings.delete(number)
-        const register = taken.copy.stored.registers.committed(name)
+        const register = taken.copy.registers.committed(name)
         const next = register && Progress.decode(register).holder?.member
         const to = next === undefined || next === this.id ? undefined : peerOfMember(next)
         this.#emit({ type: 'slot-lost', slot: number, term: taken.version, to, time: logs.clock.now() })
@@ -371,7 +372,7 @@ export class LogMember {
 
   #emit(event: GroupEvent): void {
     const { logs, log, group } = this.#options
-    logs.groupEvents.emit(log, group, event)
+    logs.groups.events.emit(log, group, event)
   }
 
   #serve(): void {

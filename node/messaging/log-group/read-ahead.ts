@@ -2,9 +2,10 @@
  * Prefetches a partition's records into the `Window`, the buffer from which the group delivers them. Dead letters that
  * are to be delivered again (redriven) are prefetched too.
  */
+
 import { limits } from '../../base/limits.ts'
 import { diskErrors } from '../../base/tasks.ts'
-import type { Partition } from '../log/replica/partition.ts'
+import type { Replica } from '../log/contract.ts'
 import type { LogPart } from '../log/state/log-part.ts'
 import { decodeRedriveList, redrivenAfter } from '../log-progress/redriven.ts'
 import type { HoldingOptions } from './holding.ts'
@@ -79,7 +80,7 @@ export class ReadAhead {
   takeRedriven(): boolean {
     const { copy, redrivenRegister, progress } = this.#options
     const { redriven } = progress
-    const register = copy.stored.registers.committed(redrivenRegister)
+    const register = copy.registers.committed(redrivenRegister)
     const room = limits.logGroupRedrivenOpenMax - redriven.size
     if (register !== undefined && register.version !== this.#redrivenVersion && room > 0) {
       const added = redrivenAfter(decodeRedriveList(register), redriven.taken)
@@ -143,7 +144,7 @@ function openRecordOf(part: LogPart, at: number): OpenRecord {
 
 /** Reads the record at `offset`. Returns undefined if the record cannot be read at the moment. */
 export async function recordAt(
-  copy: Partition,
+  copy: Replica,
   offset: number,
 ): Promise<{ part: LogPart; at: number } | 'removed' | undefined> {
   if (offset < copy.start) return 'removed'

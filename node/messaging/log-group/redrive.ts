@@ -3,20 +3,21 @@
  * record is added to a list in the record's partition. The group's members watch that list, and deliver those records
  * again.
  */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { deadLetterHeaders } from '../../base/message/headers.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Headers, TopicName } from '../../base/types.ts'
+import type { LogContext } from '../log/context.ts'
 import type { Register } from '../log/state/registers.ts'
-import type { Logs } from '../log-api/logs.ts'
 import { Progress, progressPrefix } from '../log-progress/progress.ts'
 import { decodeRedriveList, encodeRedriveList, redrivenAfter, redrivenPrefix } from '../log-progress/redriven.ts'
 import type { Letter } from '../queue/redrive.ts'
 import { recordAt } from './read-ahead.ts'
 
 export interface RedriverOptions {
-  readonly logs: Logs
+  readonly logs: LogContext
   readonly log: TopicName
   readonly group: string
   /** The topic of each partition of the log. */

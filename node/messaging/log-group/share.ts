@@ -13,16 +13,17 @@ import { leaseLost } from '../group/delivery/lease-lost.ts'
 import { receivesMaxOf } from '../group/settings.ts'
 import { peerOf } from '../log/consensus/replica-id.ts'
 import { partOfRecords } from '../log/state/block-part.ts'
-import type { Logs } from '../log-api/logs.ts'
 import { type OffsetRange, OffsetSet } from '../log-progress/offset-set.ts'
+import { SharingRefused, sharingErrors } from '../log-progress/refusal.ts'
 import { Borrower, type Loan } from '../log-sharing/borrower.ts'
-import { type Position, type SharingMode, SharingRefused, sharingErrors } from '../log-sharing/calls.ts'
+import type { Position, SharingMode } from '../log-sharing/calls.ts'
 import { openIn } from '../log-sharing/held.ts'
+import type { SharingContext } from '../log-sharing/sharing.ts'
 import type { DeliverySource, LogDelivery } from './holding.ts'
 import type { OpenRecord } from './window.ts'
 
 export interface SharedMemberOptions {
-  readonly logs: Logs
+  readonly logs: SharingContext
   readonly group: string
   readonly mode: SharingMode
   readonly start: Position

@@ -1,34 +1,28 @@
 /** Shows, moves and deletes a shared group in all partitions of a log, through their leaders. */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { LogGroupPartition, LogGroupStatus, PeerId, StartPosition, TopicName } from '../../base/types.ts'
 import { invalidOption } from '../../base/validate.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
-import type { Logs } from '../log-api/logs.ts'
 import { decodeMembers, memberPrefix } from '../log-progress/members.ts'
-import {
-  type Call,
-  createCall,
-  deleteCall,
-  describeCall,
-  type Position,
-  SharingRefused,
-  seekCall,
-} from '../log-sharing/calls.ts'
+import { SharingRefused } from '../log-progress/refusal.ts'
+import { type Call, createCall, deleteCall, describeCall, type Position, seekCall } from '../log-sharing/calls.ts'
+import type { SharingContext } from '../log-sharing/sharing.ts'
 
 export class SharedGroup {
-  readonly #logs: Logs
+  readonly #logs: SharingContext
   readonly #entry: LogEntry
   readonly #group: string
 
-  constructor(logs: Logs, entry: LogEntry, group: string) {
+  constructor(logs: SharingContext, entry: LogEntry, group: string) {
     this.#logs = logs
     this.#entry = entry
     this.#group = group
   }
 
   /** Returns undefined unless the group exists and is shared. A Pulsar subscription may lack some partitions. */
-  static async find(logs: Logs, entry: LogEntry, group: string): Promise<SharedGroup | undefined> {
+  static async find(logs: SharingContext, entry: LogEntry, group: string): Promise<SharedGroup | undefined> {
     const request = { name: memberPrefix + group, value: new Uint8Array(0) }
     const listIn = async (topic: TopicName) => decodeMembers((await logs.setRegister(topic, request)).register)
     const [first, ...others] = topicsOf(entry)

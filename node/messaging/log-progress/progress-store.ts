@@ -2,15 +2,15 @@
  * The stored state of a shared group in one partition: its progress, the pages with its gaps, and its consumers. Only
  * the leader changes these registers, and a replaced leader cannot commit, so the writes need no further fencing.
  */
+
 import { limits } from '../../base/limits.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { Registers } from '../log/state/registers.ts'
-import { refuse, type SharingRefusal } from '../log-sharing/calls.ts'
+import type { Replica } from '../log/contract.ts'
 import { encodeMembers, type MemberList, memberPrefix } from './members.ts'
 import type { OffsetRange } from './offset-set.ts'
 import { decodePage, encodePage, pageNameOf, pageOf, pagesIn } from './pages.ts'
 import { Progress, progressPrefix, type SharedState } from './progress.ts'
 import { decodeRedriveList, Redriven, redrivenAfter, redrivenPrefix } from './redriven.ts'
+import { refuse, type SharingRefusal } from './refusal.ts'
 
 const nothing = new Uint8Array(0)
 /**
@@ -31,7 +31,7 @@ export interface Attachment {
 }
 
 /** Returns a group's progress without the changes that a new leader could still discard. */
-export function committedProgress(registers: Registers, group: string): Progress | undefined {
+export function committedProgress(registers: Replica['registers'], group: string): Progress | undefined {
   const register = registers.committed(progressPrefix + group)
   const progress = register && Progress.decode(register)
   for (const page of pagesIn(registers.committedNames(), group).sort((a, b) => a - b)) {
@@ -44,7 +44,7 @@ export function committedProgress(registers: Registers, group: string): Progress
 export class ProgressStore {
   attachment: Attachment | undefined
   readonly progress: Progress
-  readonly #partition: Partition
+  readonly #partition: Replica
   readonly #group: string
   /** The pages that have a register. */
   readonly #pages: Set<number>
@@ -57,16 +57,16 @@ export class ProgressStore {
   #waiters: Waiter[] = []
   #redrivenVersion = 0
 
-  private constructor(partition: Partition, group: string, progress: Progress) {
+  private constructor(partition: Replica, group: string, progress: Progress) {
     this.#partition = partition
     this.#group = group
     this.progress = progress
-    this.#pages = new Set(pagesIn(partition.stored.registers.names(), group))
+    this.#pages = new Set(pagesIn(partition.registers.names(), group))
   }
 
   /** Returns undefined if the group does not exist. Throws `SharingRefused` if the group is not a shared group. */
-  static load(partition: Partition, group: string): ProgressStore | undefined {
-    const { registers } = partition.stored
+  static load(partition: Replica, group: string): ProgressStore | undefined {
+    const { registers } = partition
     const register = registers.get(progressPrefix + group)
     if (register === undefined) return undefined
     const store = new ProgressStore(partition, group, Progress.decode(register))
@@ -81,8 +81,8 @@ export class ProgressStore {
   }
 
   /** Starts a new generation of the group at `offset`. The group need not exist. */
-  static start(partition: Partition, group: string, offset: number, isTemporary: boolean): ProgressStore {
-    const { registers } = partition.stored
+  static start(partition: Replica, group: string, offset: number, isTemporary: boolean): ProgressStore {
+    const { registers } = partition
     const { last } = decodeRedriveList(registers.get(redrivenPrefix + group))
     const progress = new Progress({ offset }, undefined, new Redriven({ taken: last, open: [] }))
     const isNew = registers.get(progressPrefix + group) === undefined
@@ -119,7 +119,7 @@ export class ProgressStore {
   /** Makes the dead letters that have been redriven unfinished again, and returns their offsets. */
   takeRedriven(): OffsetRange[] {
     const { progress } = this
-    const register = this.#partition.stored.registers.committed(redrivenPrefix + this.#group)
+    const register = this.#partition.registers.committed(redrivenPrefix + this.#group)
     if (register === undefined || register.version === this.#redrivenVersion) return []
     this.#redrivenVersion = register.version
     return redrivenAfter(decodeRedriveList(register), progress.redriven.taken).flatMap(([number, offset]) => {
@@ -173,7 +173,7 @@ export class ProgressStore {
   save(): void {
     const partition = this.#partition
     if (this.#isWriting || !this.#isChanged || this.#isClosed) return
-    const { registers } = partition.stored
+    const { registers } = partition
     this.attachment?.beforeWrite()
     const pages = [...this.#changedPages].sort((a, b) => a - b).slice(0, pagesPerWriteMax)
     const isStored = (name: string) => registers.get(name) !== undefined
@@ -186,7 +186,7 @@ export class ProgressStore {
   }
 
   #awaitCommit(pages: readonly number[]): void {
-    const { registers } = this.#partition.stored
+    const { registers } = this.#partition
     for (const page of pages) {
       this.#changedPages.delete(page)
       if (registers.get(pageNameOf(this.#group, page)) === undefined) this.#pages.delete(page)
@@ -206,7 +206,7 @@ export class ProgressStore {
 
   #changes(pages: readonly number[]): (readonly [name: string, value: Uint8Array])[] {
     const [group, { progress, shared }, members] = [this.#group, this, this.#members]
-    const { version } = this.#partition.stored.registers
+    const { version } = this.#partition.registers
     if (this.#isDeleted) {
       const names = [progressPrefix, memberPrefix, redrivenPrefix].map((prefix) => prefix + group)
       return [...names, ...pages.map((page) => pageNameOf(group, page))].map((name) => [name, nothing])

@@ -2,6 +2,7 @@
  * One consumer of a shared group in one partition, on the consumer's peer. The borrower knows which records its
  * consumer has, and reports them to each new leader, so that a change of leader redelivers nothing.
  */
+
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
@@ -9,8 +10,8 @@ import type { TopicName } from '../../base/types.ts'
 import { recordsOfBlock, splitBlocks } from '../../base/wire/block.ts'
 import type { BlockRecord } from '../../base/wire/block-record.ts'
 import { buffer } from '../../base/wire/bytes.ts'
-import type { Logs } from '../log-api/logs.ts'
 import type { OffsetRange } from '../log-progress/offset-set.ts'
+import { SharingRefused, sharingErrors } from '../log-progress/refusal.ts'
 import { type Flow, partNameOf } from '../topic/traffic.ts'
 import {
   type AcksInTransaction,
@@ -27,14 +28,13 @@ import {
   type Position,
   type Return,
   type Settlements,
-  SharingRefused,
   seekCall,
   settleCall,
-  sharingErrors,
   type Terms,
 } from './calls.ts'
 import { Held } from './held.ts'
 import { Settler } from './settler.ts'
+import type { SharingContext } from './sharing.ts'
 
 export interface Loan extends LoanHeader {
   /** The block that stores a Pulsar entry, or else the record. */
@@ -63,7 +63,7 @@ export interface BorrowerOptions extends NewGroup {
 
 export class Borrower {
   readonly id: string
-  readonly #logs: Logs
+  readonly #logs: SharingContext
   readonly #topic: TopicName
   readonly #options: BorrowerOptions
   readonly #sink: LoanSink
@@ -87,7 +87,7 @@ export class Borrower {
   #wake: (() => void) | undefined
   #isOver = false
 
-  constructor(logs: Logs, topic: TopicName, options: BorrowerOptions, sink: LoanSink) {
+  constructor(logs: SharingContext, topic: TopicName, options: BorrowerOptions, sink: LoanSink) {
     this.id = logs.sharing.newId()
     this.#logs = logs
     this.#topic = topic

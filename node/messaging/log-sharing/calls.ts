@@ -1,9 +1,9 @@
 /** The calls from a consumer's peer to the leader that holds a shared group. See docs/internals/logs.md. */
 
-import { type Expected, settleErrors } from '../../base/tasks.ts'
 import type { LogGroupMode, PeerId } from '../../base/types.ts'
-import type { LeaderCall } from '../log/transport/leader-calls.ts'
+import type { LeaderCall } from '../log/contract.ts'
 import type { OffsetRange } from '../log-progress/offset-set.ts'
+import type { SharingRefusal } from '../log-progress/refusal.ts'
 
 export type SharingMode = Exclude<LogGroupMode, 'partitions'>
 
@@ -166,35 +166,6 @@ export interface ConsumerDescription {
 /** The offsets that were stored together with an offset. `isBatch` is set for a Pulsar entry that is a batch. */
 export type Extent = readonly [first: number, end: number, isBatch: boolean]
 
-export const sharingRefusals = {
-  busy: 'the group or the partition is in exclusive use',
-  'in-use': 'the group has consumers',
-  'other-mode': 'the group is in use with another mode',
-  'slots-taken': 'another consumer has some of the requested key ranges',
-  full: 'the group or the partition has reached a limit',
-  'groups-full': 'the partition has reached its limit of groups',
-  'no-group': 'the group does not exist',
-  moved: 'the group was moved to another position',
-  expired: "the consumer's lease has expired",
-  conflict:
-    'some of the records are already acknowledged, possibly by an open transaction, or the transaction has ended',
-  fenced: 'another producer has taken exclusive access',
-} as const
-export type SharingRefusal = keyof typeof sharingRefusals
-
-export class SharingRefused extends Error {
-  readonly refusal: SharingRefusal
-
-  constructor(refusal: SharingRefusal) {
-    super(sharingRefusals[refusal])
-    this.refusal = refusal
-  }
-}
-
-export function refuse(refusal: SharingRefusal): never {
-  throw new SharingRefused(refusal)
-}
-
 export type Refusable<A> = A | { readonly refusal: SharingRefusal }
 export type Call<R, A> = LeaderCall<R, Refusable<A>>
 
@@ -230,5 +201,3 @@ export const listCall: Call<object, { groups: string[] }> = { name: 'group-list'
 export const locateCall: Call<{ offsets: readonly (number | 'last')[] }, { extents: (Extent | null)[] }> = {
   name: 'locate',
 }
-
-export const sharingErrors: Expected = [...settleErrors, (error) => error instanceof SharingRefused]

@@ -2,11 +2,12 @@
  * What a shared group keeps through a seek. The register `label/GROUP` exists only if the group has properties or has
  * been moved.
  */
+
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { buffer } from '../../base/wire/bytes.ts'
 import { jsonOf } from '../../base/wire/json.ts'
-import type { Partition } from '../log/replica/partition.ts'
+import type { BlockReplica } from '../log/access/block-reads.ts'
 
 const label = z.object({
   /** The group's first generation, which tells the group from a deleted group of the same name. */
@@ -17,14 +18,14 @@ export type Label = z.infer<typeof label>
 
 const prefix = 'label/'
 
-export function labelOf({ stored }: Partition, group: string, generation: number): Label {
+export function labelOf({ stored }: BlockReplica, group: string, generation: number): Label {
   const register = stored.registers.get(prefix + group)
   return (register && jsonOf(buffer(register.value).toString(), label)) ?? { origin: generation, properties: {} }
 }
 
 /** Removes the label if `next` is undefined. Returns false if the partition has no room for the change. */
-export function setLabel(partition: Partition, group: string, next: Label | undefined): boolean {
-  const { registers } = partition.stored
+export function setLabel(partition: BlockReplica, group: string, next: Label | undefined): boolean {
+  const { registers } = partition
   const isStored = registers.get(prefix + group) !== undefined
   if (!isStored && next === undefined) return true
   if (!isStored && registers.size >= limits.logRegistersMax) return false

@@ -1,22 +1,15 @@
 /** The shared groups and the registered producers of one partition, for one period in which this peer is its leader. */
+
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
-import { findByTime } from '../log/access/block-reads.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { Logs } from '../log-api/logs.ts'
+import { type BlockReplica, findByTime } from '../log/access/block-reads.ts'
+import type { LogContext } from '../log/context.ts'
 import { decodeMembers, groupsIn, memberPrefix } from '../log-progress/members.ts'
 import type { OffsetRange } from '../log-progress/offset-set.ts'
 import { Progress, progressPrefix } from '../log-progress/progress.ts'
 import { ProgressStore } from '../log-progress/progress-store.ts'
-import {
-  type JoinRequest,
-  type NewGroup,
-  type Position,
-  type Properties,
-  refuse,
-  type Seeker,
-  sharingErrors,
-} from './calls.ts'
+import { refuse, sharingErrors } from '../log-progress/refusal.ts'
+import type { JoinRequest, NewGroup, Position, Properties, Seeker } from './calls.ts'
 import { setLabel } from './label.ts'
 import { Lender } from './lender.ts'
 import { Writers } from './writers.ts'
@@ -32,8 +25,8 @@ export class Leadership {
   readonly writers: Writers
   /** The number of calls that are being handled. */
   calls = 0
-  readonly #logs: Logs
-  readonly #partition: Partition
+  readonly #logs: LogContext<BlockReplica>
+  readonly #partition: BlockReplica
   readonly #period: object | undefined
   readonly #groups = new Map<string, Known>()
   /** The ledgers that are being replaced or deleted. Their groups accept no calls until that is committed. */
@@ -42,14 +35,14 @@ export class Leadership {
   #skips: string[] = []
   #isClosed = false
 
-  constructor(logs: Logs, partition: Partition) {
+  constructor(logs: LogContext<BlockReplica>, partition: BlockReplica) {
     this.#logs = logs
     this.#partition = partition
     this.#period = partition.leadership
     this.writers = new Writers(logs, partition)
     // Nobody may ever ask about these groups again, but their consumers must still expire.
     for (const group of this.list()) {
-      const { registers } = partition.stored
+      const { registers } = partition
       const progress = registers.get(progressPrefix + group)
       const { isTemporary, pending = [] } = (progress && Progress.decode(progress).shared) ?? {}
       const hasMembers = decodeMembers(registers.get(memberPrefix + group)).members.length > 0
@@ -66,7 +59,7 @@ export class Leadership {
   }
 
   list(): string[] {
-    const { registers } = this.#partition.stored
+    const { registers } = this.#partition
     return groupsIn(registers.committedNames()).filter(
       (group) => decodeMembers(registers.get(memberPrefix + group)).mode !== undefined,
     )
@@ -153,7 +146,7 @@ export class Leadership {
 
   async skip(group: string, to: Position | { count: number }, id: string): Promise<object | undefined> {
     const isCounted = typeof to === 'object' && 'count' in to
-    const end = isCounted ? this.#partition.stored.chain.committedEnd : await this.#offsetOf(to)
+    const end = isCounted ? this.#partition.committedEnd : await this.#offsetOf(to)
     if (end === undefined || !this.isCurrent || this.#replacing.has(group)) return undefined
     const lender = this.require(group)
     const open = this.#skips.includes(id) ? [] : lender.store.progress.openIn([0, end])

@@ -2,23 +2,24 @@
  * Holds one generation of a shared group on the leader of a partition, and lends its records to consumers on any peer.
  * Inputs only change the state, and `#lend` then decides. See docs/internals/logs.md.
  */
+
 import { limits } from '../../base/limits.ts'
 import { diskErrors } from '../../base/tasks.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { Logs } from '../log-api/logs.ts'
+import type { BlockReplica } from '../log/access/block-reads.ts'
+import type { LogContext } from '../log/context.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from '../log-progress/members.ts'
 import type { OffsetRange } from '../log-progress/offset-set.ts'
 import type { ProgressStore } from '../log-progress/progress-store.ts'
+import { refuse } from '../log-progress/refusal.ts'
 import { partNameOf } from '../topic/traffic.ts'
-import {
-  type ConsumerRef,
-  type GroupDescription,
-  type JoinRequest,
-  type LoanHeader,
-  type Return,
-  refuse,
-  type Settlements,
-  type SharingMode,
+import type {
+  ConsumerRef,
+  GroupDescription,
+  JoinRequest,
+  LoanHeader,
+  Return,
+  Settlements,
+  SharingMode,
 } from './calls.ts'
 import { type Label, labelOf } from './label.ts'
 import { hasEnded, outcomeOf, withPending } from './pending-acks.ts'
@@ -30,8 +31,8 @@ import { Supply, type Waiting } from './supply.ts'
 export class Lender {
   readonly store: ProgressStore
   readonly roster: Roster
-  readonly #logs: Logs
-  readonly #partition: Partition
+  readonly #logs: LogContext<BlockReplica>
+  readonly #partition: BlockReplica
   readonly #group: string
   readonly #counts = { lent: 0, lentBytes: 0, returned: 0 }
   readonly #unwatch: () => void
@@ -45,8 +46,14 @@ export class Lender {
   #isDeciding = false
   #isClosed = false
 
-  constructor(logs: Logs, partition: Partition, group: string, store: ProgressStore, { isNew = false } = {}) {
-    const { members, mode = 'shared' } = decodeMembers(partition.stored.registers.get(memberPrefix + group))
+  constructor(
+    logs: LogContext<BlockReplica>,
+    partition: BlockReplica,
+    group: string,
+    store: ProgressStore,
+    { isNew = false } = {},
+  ) {
+    const { members, mode = 'shared' } = decodeMembers(partition.registers.get(memberPrefix + group))
     this.#logs = logs
     this.#partition = partition
     this.#group = group
@@ -103,7 +110,7 @@ export class Lender {
   /** Acknowledgements count even without a seat, because the consumer has processed the records. */
   settle(seat: Seat | undefined, { acks, returns, transaction }: Settlements, number: number): void {
     const { store } = this
-    const end = this.#partition.stored.chain.committedEnd
+    const end = this.#partition.committedEnd
     const known = acks.map(([from, to]) => [from, Math.min(to, end)] as const).filter(([from, to]) => from < to)
     if (transaction === undefined) this.finish(known, seat)
     else {
@@ -145,7 +152,7 @@ export class Lender {
   describe(): GroupDescription {
     const { progress, shared } = this.store
     const { next, missed, done } = progress
-    const end = this.#partition.stored.chain.committedEnd
+    const end = this.#partition.committedEnd
     const consumers = this.roster.seats.map((seat) => {
       const { id, terms, credit, held, isBlocked } = seat
       const state = { isActive: this.isActive(seat), isBlocked, credit, unacked: held.offsets.size }
@@ -213,10 +220,10 @@ export class Lender {
     this.skipRemoved()
     this.#logs.clock.tasks.run('settle a transaction', this.#decideTransactions())
     // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
-    if (!this.#logs.sharing.authority.holds(this.#partition)) return
+    if (!this.#logs.authority.holds(this.#partition)) return
     this.#room = roomOf(this.roster.seats)
     if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
-    const token = this.#partition.stored.registers.get(memberPrefix + this.#group)?.version ?? 0
+    const token = this.#partition.registers.get(memberPrefix + this.#group)?.version ?? 0
     const [now, { next }] = [this.#logs.steady.now(), this.store.progress]
     const { seats, isComplete } = this.roster
     for (const seat of seats) seat.respond({ isActive: isComplete ? this.isActive(seat) : undefined, token, next }, now)

@@ -2,20 +2,22 @@
  * Acknowledgements that belong to an open transaction. They are stored with the group's progress, and the marker that
  * the coordinator appends to the partition decides whether they take effect.
  */
+
 import { limits } from '../../base/limits.ts'
 import { blockHeaderOf } from '../../base/wire/block.ts'
-import type { Partition } from '../log/replica/partition.ts'
+import type { BlockReplica } from '../log/access/block-reads.ts'
 import { blocksOf } from '../log/state/log-part.ts'
 import { type OffsetRange, OffsetSet } from '../log-progress/offset-set.ts'
 import type { PendingAcks } from '../log-progress/progress.ts'
-import { refuse, type TransactionId } from './calls.ts'
+import { refuse } from '../log-progress/refusal.ts'
+import type { TransactionId } from './calls.ts'
 
 /** Returns the pending acknowledgements with further offsets. Throws `SharingRefused`. */
 export function withPending(
   all: readonly PendingAcks[],
   { producer, transaction }: TransactionId,
   added: readonly OffsetRange[],
-  partition: Partition,
+  partition: BlockReplica,
 ): PendingAcks[] {
   const own = all.find((each) => each.producer === producer && each.transaction === transaction)
   const others = all.filter((each) => each !== own)
@@ -23,16 +25,19 @@ export function withPending(
   if (hasEnded(partition, { producer, transaction }) || added.some(([from, to]) => taken.overlaps(from, to)))
     refuse('conflict')
   const ranges = new OffsetSet([...(own?.ranges ?? []), ...added]).ranges()
-  const pending = [...others, { producer, transaction, from: own?.from ?? partition.stored.chain.committedEnd, ranges }]
+  const pending = [...others, { producer, transaction, from: own?.from ?? partition.committedEnd, ranges }]
   return JSON.stringify(pending).length > limits.logPendingAcksBytesMax ? refuse('full') : pending
 }
 
-export function hasEnded({ stored }: Partition, { producer, transaction }: TransactionId): boolean {
+export function hasEnded({ stored }: BlockReplica, { producer, transaction }: TransactionId): boolean {
   return (stored.producers.stateOf(producer)?.ended ?? 0) >= transaction
 }
 
 /** Finds the marker of a transaction that has ended. Returns undefined if the records cannot be read now. */
-export async function outcomeOf(partition: Partition, pending: PendingAcks): Promise<'commit' | 'abort' | undefined> {
+export async function outcomeOf(
+  partition: BlockReplica,
+  pending: PendingAcks,
+): Promise<'commit' | 'abort' | undefined> {
   const { chain, producers } = partition.stored
   const state = producers.stateOf(pending.producer)
   // Unless the producer has begun another transaction, its last block is the marker.

@@ -1,11 +1,12 @@
 /** Keeps one producer registered with the leader of a partition, on the producer's peer. See `writers.ts`. */
+
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
-import type { Logs } from '../log-api/logs.ts'
+import { sharingErrors } from '../log-progress/refusal.ts'
 import { type Flow, partNameOf } from '../topic/traffic.ts'
-import { sharingErrors } from './calls.ts'
+import type { SharingContext } from './sharing.ts'
 import { type Registered, registerCall, unregisterCall, type WriterTerms } from './writers.ts'
 
 export interface RegistrationEvents {
@@ -18,7 +19,7 @@ export interface RegistrationEvents {
 export class Registration {
   /** The producer's owner counts the stored records here. */
   readonly flow: Flow
-  readonly #logs: Logs
+  readonly #logs: SharingContext
   readonly #topic: TopicName
   readonly #terms: WriterTerms
   readonly #events: RegistrationEvents
@@ -28,7 +29,7 @@ export class Registration {
   #asking: Promise<unknown> | undefined
   #isClosed = false
 
-  constructor(logs: Logs, topic: TopicName, terms: WriterTerms, events: RegistrationEvents) {
+  constructor(logs: SharingContext, topic: TopicName, terms: WriterTerms, events: RegistrationEvents) {
     this.#logs = logs
     this.#topic = topic
     this.#terms = terms
@@ -69,7 +70,7 @@ export class Registration {
       this.#renew().catch(this.#logs.clock.tasks.reporting('renew a producer'))
     }
     const timer = this.#logs.steady.after(ms, renew)
-    const unwatch = this.#logs.sharing.watchLeader(this.#topic, renew)
+    const unwatch = this.#logs.onLeader(this.#topic, renew)
     this.#stopWaiting = () => {
       timer.cancel()
       unwatch()

@@ -2,7 +2,8 @@
 import { limits } from '../../base/limits.ts'
 import { mixed } from '../../network/friends/short-hash.ts'
 import { murmur3 } from '../log/access/key-hash.ts'
-import { refuse, type SharingMode, type Terms } from './calls.ts'
+import { refuse } from '../log-progress/refusal.ts'
+import type { SharingMode, Terms } from './calls.ts'
 import type { Seat } from './seat.ts'
 import type { Unit } from './units.ts'
 

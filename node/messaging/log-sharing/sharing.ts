@@ -3,19 +3,20 @@
  * See docs/internals/logs.md.
  *
  * - On a consumer's peer, `borrower.ts` makes the calls that `calls.ts` lists, and this file serves them on the leader.
- * - `leadership.ts` creates, moves and deletes groups. `lender.ts` runs one group, and `log-progress/` stores its state.
+ * - `leadership.ts` creates, moves and deletes groups. `lender.ts` runs one group on a `ProgressStore`.
  * - `supply.ts` reads the records, and `seating.ts` chooses their consumers.
  * - `writers.ts` and `registration.ts` give producers unique names and exclusive access.
  */
+
 import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
+import type { BlockReplica } from '../log/access/block-reads.ts'
 import { peerOf } from '../log/consensus/replica-id.ts'
-import { Authority } from '../log/replica/authority.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { Logs } from '../log-api/logs.ts'
+import type { LogContext } from '../log/context.ts'
 import { memberIdOf } from '../log-progress/members.ts'
+import { refuse, SharingRefused } from '../log-progress/refusal.ts'
+import type { Call, Extent } from './calls.ts'
 import * as calls from './calls.ts'
-import { type Call, type Extent, refuse, SharingRefused } from './calls.ts'
 import { Leadership } from './leadership.ts'
 import { extentAt, lastExtent } from './units.ts'
 import { registerCall, unregisterCall, writersCall } from './writers.ts'
@@ -23,23 +24,22 @@ import { registerCall, unregisterCall, writersCall } from './writers.ts'
 type Handler<R, A> = (
   leadership: Leadership,
   request: R,
-  partition: Partition,
+  partition: BlockReplica,
 ) => Promise<A | undefined> | A | undefined
 
 const mustJoin = { mustJoin: true } as const
 
+export type SharingContext = LogContext & { readonly sharing: Sharing }
+
 export class Sharing {
-  readonly authority: Authority
-  readonly #logs: Logs
+  readonly #logs: LogContext<BlockReplica>
   readonly #leaderships = new Map<TopicName, Leadership>()
   /** The partitions that have a new leader, whose groups may have consumers that must expire. */
   readonly #unvisited = new Set<TopicName>()
-  readonly #watchers = new Map<TopicName, Set<() => void>>()
   #tickedAt = 0
 
-  constructor(logs: Logs) {
+  constructor(logs: LogContext<BlockReplica>) {
     this.#logs = logs
-    this.authority = new Authority(logs)
     this.#serveConsumers()
     this.#serveGroups()
     this.#serve(registerCall, ({ writers }, { id, isRenewal, ...terms }, { topic, voters }) => {
@@ -94,19 +94,9 @@ export class Sharing {
     }
   }
 
-  /** Calls `act` when the partition has a new leader. Returns a function that stops this. */
-  watchLeader(topic: TopicName, act: () => void): () => void {
-    const watchers = this.#watchers.get(topic) ?? new Set()
-    this.#watchers.set(topic, watchers.add(act))
-    return () => {
-      if (watchers.delete(act) && watchers.size === 0) this.#watchers.delete(topic)
-    }
-  }
-
-  onLeader(topic: TopicName, isNew: boolean): void {
+  onLeader(topic: TopicName): void {
     if (this.#logs.partition(topic)?.isLeading) this.#unvisited.add(topic)
     else this.#end(topic)
-    if (isNew) for (const act of [...(this.#watchers.get(topic) ?? [])]) act()
   }
 
   /** Call this every `limits.logTickMs`. */
@@ -114,7 +104,6 @@ export class Sharing {
     const now = this.#logs.steady.now()
     const pausedMs = now - this.#tickedAt > limits.logGroupReportMs ? now - this.#tickedAt : 0
     this.#tickedAt = now
-    this.authority.look()
     for (const topic of this.#unvisited) {
       const partition = this.#logs.partition(topic)
       if (partition?.isOpeningCommitted) this.#leadershipOf(partition)
@@ -184,7 +173,7 @@ export class Sharing {
   #serve<R extends object, A extends object>(call: Call<R, A>, handler: Handler<R, A>): void {
     this.#logs.calls.serve(call, async (partition, request) => {
       // A new leader does not know which registers are committed until its own first batch is.
-      if (!partition.isOpeningCommitted || !this.authority.holds(partition))
+      if (!partition.isOpeningCommitted || !this.#logs.authority.holds(partition))
         await new Promise<void>((resolve) => partition.confirm(resolve))
       const leadership = this.#leadershipOf(partition)
       leadership.calls++
@@ -201,7 +190,7 @@ export class Sharing {
     })
   }
 
-  #leadershipOf(partition: Partition): Leadership {
+  #leadershipOf(partition: BlockReplica): Leadership {
     const known = this.#leaderships.get(partition.topic)
     if (known?.isCurrent) return known
     known?.close()

@@ -2,18 +2,19 @@
  * The unacknowledged records of a shared group that no consumer has. Each is unread, delayed, or waiting in memory.
  * A record that comes back is simply unread again, so it costs no memory, and records always leave in offset order.
  */
+
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { CodecName } from '../../base/types.ts'
-import type { Partition } from '../log/replica/partition.ts'
+import type { BlockReplica } from '../log/access/block-reads.ts'
 import { type OffsetRange, OffsetSet } from '../log-progress/offset-set.ts'
 import type { ProgressStore } from '../log-progress/progress-store.ts'
 import { Delays } from './delays.ts'
 import { readUnits, slotOf, type Unit, type UnitsRead } from './units.ts'
 
 export interface SupplyOptions {
-  readonly partition: Partition
+  readonly partition: BlockReplica
   readonly store: ProgressStore
   /** The wall clock, on which producers give the times of delivery. */
   readonly clock: Clock
@@ -125,7 +126,7 @@ export class Supply {
     for (let offset = this.#unread.first as number; ; offset = this.#unread.first as number) {
       const open = store.progress.firstOpenFrom(offset)
       const hasRoom = offset < this.#readTo || this.#delays.rangeCount < limits.logDelayedMax
-      if (open === offset) return offset < partition.stored.stableEnd && hasRoom ? offset : undefined
+      if (open === offset) return offset < partition.stableEnd && hasRoom ? offset : undefined
       this.#unread.remove(offset, open)
     }
   }

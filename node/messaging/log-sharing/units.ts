@@ -2,14 +2,15 @@
  * Reads a partition in the units in which records are lent: a Pulsar entry is lent as a whole, and any other record is
  * lent alone.
  */
+
 import { sendHeaders } from '../../base/message/headers.ts'
 import type { CodecName } from '../../base/types.ts'
 import { blockHeaderOf, encodeBlock, entryIn } from '../../base/wire/block.ts'
 import type { BlockRecord } from '../../base/wire/block-record.ts'
 import { type EntryMetadata, keyOf, metadataOf } from '../../base/wire/pulsar-entry.ts'
 import { keptIn } from '../../base/wire/pulsar-kept.ts'
+import type { BlockReplica } from '../log/access/block-reads.ts'
 import { murmur3 } from '../log/access/key-hash.ts'
-import type { Partition } from '../log/replica/partition.ts'
 import { exactRecordOf } from '../log/state/block-part.ts'
 import { blocksOf, type LogPart } from '../log/state/log-part.ts'
 import type { OffsetRange } from '../log-progress/offset-set.ts'
@@ -51,7 +52,7 @@ export function slotOf(key: Uint8Array): number {
 }
 
 /** Reads from the unit that contains the offset. Returns undefined if the records cannot be read now. */
-export async function readUnits(partition: Partition, query: UnitQuery): Promise<UnitsRead | undefined> {
+export async function readUnits(partition: BlockReplica, query: UnitQuery): Promise<UnitsRead | undefined> {
   const { base } = partition.stored.chain
   const stored = await partition.batchAt(query.offset)
   // A new base snapshot drops aborted transactions, which the batch may belong to.
@@ -63,7 +64,7 @@ export async function readUnits(partition: Partition, query: UnitQuery): Promise
 }
 
 /** Stops at the first block that is not a Pulsar entry. */
-function entriesIn({ stored }: Partition, blocks: readonly Uint8Array[], from: number, query: UnitQuery): UnitsRead {
+function entriesIn({ stored }: BlockReplica, blocks: readonly Uint8Array[], from: number, query: UnitQuery): UnitsRead {
   const [units, hidden]: [Unit[], OffsetRange[]] = [[], []]
   let next = from
   for (const block of blocks) {
@@ -148,16 +149,16 @@ export function blocksOfUnits(units: readonly Unit[]): Uint8Array[] {
 const [runMax, headersOfRunMax] = [900, 1_000]
 
 /** Finds the unit that contains an offset. Returns null if there is none, and undefined if it cannot be read now. */
-export async function extentAt(partition: Partition, offset: number): Promise<Extent | null | undefined> {
-  if (offset < partition.start || offset >= partition.stored.stableEnd) return null
+export async function extentAt(partition: BlockReplica, offset: number): Promise<Extent | null | undefined> {
+  if (offset < partition.start || offset >= partition.stableEnd) return null
   const read = await readUnits(partition, { offset, isWanted: (first) => first <= offset })
   const unit = read?.units[0]
   return read && (unit === undefined ? null : [unit.first, unit.end, unit.isBatch === true])
 }
 
 /** Finds the last unit that consumers can receive. */
-export async function lastExtent(partition: Partition): Promise<Extent | null | undefined> {
-  for (let offset = partition.stored.stableEnd - 1; offset >= partition.start; ) {
+export async function lastExtent(partition: BlockReplica): Promise<Extent | null | undefined> {
+  for (let offset = partition.stableEnd - 1; offset >= partition.start; ) {
     const read = await readUnits(partition, { offset, isWanted: (first) => first <= offset })
     const unit = read?.units[0]
     if (read === undefined || unit !== undefined) return unit && [unit.first, unit.end, unit.isBatch === true]

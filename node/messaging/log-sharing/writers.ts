@@ -2,13 +2,15 @@
  * The producers that have registered with a partition's leader. Registering gives a producer a unique name or exclusive
  * access. Each registration is renewed by its peer. Only the exclusive producer and the writer epoch are stored.
  */
+
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'
-import type { Partition } from '../log/replica/partition.ts'
+import type { BlockReplica } from '../log/access/block-reads.ts'
+import type { LogContext } from '../log/context.ts'
 import { writerEpochIn, writerEpochRegister } from '../log/state/writer-epoch.ts'
-import type { Logs } from '../log-api/logs.ts'
 import { peerOfMember } from '../log-progress/members.ts'
-import { type Call, type Properties, refuse } from './calls.ts'
+import { refuse } from '../log-progress/refusal.ts'
+import type { Call, Properties } from './calls.ts'
 
 export interface WriterTerms {
   readonly name: string
@@ -49,13 +51,13 @@ interface Writer {
 }
 
 export class Writers {
-  readonly #logs: Logs
-  readonly #partition: Partition
+  readonly #logs: LogContext<BlockReplica>
+  readonly #partition: BlockReplica
   readonly #active = new Map<string, Writer>()
   /** In the order of their first request. */
   readonly #waiting = new Map<string, Writer>()
 
-  constructor(logs: Logs, partition: Partition) {
+  constructor(logs: LogContext<BlockReplica>, partition: BlockReplica) {
     this.#logs = logs
     this.#partition = partition
     if (this.#exclusive !== '') this.#active.set(this.#exclusive, { terms: undefined, heardAt: logs.steady.now() })
@@ -76,7 +78,7 @@ export class Writers {
   /** Resolves with undefined if the caller must try again. Throws `SharingRefused`. */
   async register(id: string, terms: WriterTerms, isRenewal: boolean): Promise<Registered | undefined> {
     const writer = { terms, heardAt: this.#logs.steady.now() }
-    const { version } = this.#partition.stored.registers
+    const { version } = this.#partition.registers
     if (!this.#active.has(id)) {
       if (!this.#admits(id, terms, isRenewal)) {
         this.#waiting.set(id, writer)
@@ -116,7 +118,7 @@ export class Writers {
 
   /** Keeps an exclusive producer that has lost its access from writing beside a shared producer. */
   #fenceLapsed(): boolean {
-    if (this.#partition.stored.registers.get(lapsedRegister) === undefined) return true
+    if (this.#partition.registers.get(lapsedRegister) === undefined) return true
     return this.#set(writerEpochRegister, String(this.#epoch + 1)) && this.#set(lapsedRegister, '')
   }
 
@@ -145,20 +147,20 @@ export class Writers {
   #makeExclusive(id: string, isRenewal: boolean): boolean {
     if (!isRenewal && !this.#set(writerEpochRegister, String(this.#epoch + 1))) return false
     this.#active.clear()
-    if (this.#partition.stored.registers.get(lapsedRegister) && !this.#set(lapsedRegister, '')) return false
+    if (this.#partition.registers.get(lapsedRegister) && !this.#set(lapsedRegister, '')) return false
     return this.#set(exclusiveRegister, id)
   }
 
   get #epoch(): number {
-    return writerEpochIn(this.#partition.stored.registers.get(writerEpochRegister))
+    return writerEpochIn(this.#partition.registers.get(writerEpochRegister))
   }
 
   get #exclusive(): string {
-    return Buffer.from(this.#partition.stored.registers.get(exclusiveRegister)?.value ?? []).toString()
+    return Buffer.from(this.#partition.registers.get(exclusiveRegister)?.value ?? []).toString()
   }
 
   #set(name: string, text: string, { isNeeded = true } = {}): boolean {
-    const { registers } = this.#partition.stored
+    const { registers } = this.#partition
     const request = { name, expect: registers.get(name)?.version ?? 0, value: Buffer.from(text) }
     if (!this.#partition.setRegister(request, () => undefined)) return false
     return text === '' || !isNeeded || registers.get(name) !== undefined || refuse('full')

@@ -2,7 +2,9 @@
  * Decides which engine a new queue gets, and keeps the settings of the queues that are on a log. See
  * docs/internals/queues.md, "Choosing the engine".
  */
+
 import { GrapevineError } from '../../base/errors.ts'
+import { Listeners } from '../../base/listeners.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { GroupSettings, QueueEngineName, TopicName } from '../../base/types.ts'
 import { invalidOption } from '../../base/validate.ts'
@@ -39,7 +41,7 @@ export class Engines {
   readonly #queues: Queues
   /** The latest creation or change of each queue that is still being stored. */
   readonly #pending = new Map<TopicName, Promise<void>>()
-  readonly #listeners = new Map<TopicName, Set<() => void>>()
+  readonly #listeners = new Listeners<TopicName>()
   readonly #settings = new Map<TopicName, GroupSettings>()
 
   constructor(queues: Queues, options: QueuesOptions) {
@@ -154,15 +156,12 @@ export class Engines {
   }
 
   onMove(name: TopicName, act: () => void): () => void {
-    const listeners = getOrAdd(this.#listeners, name, () => new Set()).add(act)
-    return () => {
-      if (listeners.delete(act) && listeners.size === 0) this.#listeners.delete(name)
-    }
+    return this.#listeners.add(name, act)
   }
 
   onMoved(name: TopicName): void {
     this.onChanged(name)
-    for (const act of [...(this.#listeners.get(name) ?? [])]) act()
+    this.#listeners.call(name)
   }
 
   #requireSupport(): void {

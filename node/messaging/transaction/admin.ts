@@ -1,24 +1,24 @@
 /** Lists and aborts the transactions of all producers, including Kafka's. */
+
 import { GrapevineError } from '../../base/errors.ts'
 import type { TransactionSummary } from '../../base/types.ts'
 import { storedPatternOf } from '../../base/wire/namespace.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
-import type { AnswerOf } from '../coordinator/coordination.ts'
+import type { AnswerOf, CoordinatorContext } from '../coordinator/coordination.ts'
 import { placeOf } from '../coordinator/member.ts'
 import { CoordinatorRefused } from '../coordinator/refusal.ts'
-import type { Logs } from '../log-api/logs.ts'
 import { checkTransactionalId } from './producer.ts'
 
 type Known = AnswerOf<'transactions'>['transactions'][number]
 
 /** Rejects with `NoMajority`. */
-export async function listTransactions(logs: Logs): Promise<TransactionSummary[]> {
+export async function listTransactions(logs: CoordinatorContext): Promise<TransactionSummary[]> {
   const summaries = (await unfinished(logs)).map((known) => summaryOf(logs, known))
   return summaries.sort((a, b) => (a.id < b.id ? -1 : 1))
 }
 
 /** Aborts a transaction as its timeout would. Rejects with `InvalidOption` or `NoMajority`. */
-export async function abortTransaction(logs: Logs, id: string): Promise<void> {
+export async function abortTransaction(logs: CoordinatorContext, id: string): Promise<void> {
   checkTransactionalId(id)
   const refusal = (message: string) => new GrapevineError('InvalidOption', message, { option: 'id' })
   const known = (await unfinished(logs)).find((each) => shownIdOf(each) === id)
@@ -36,12 +36,12 @@ export async function abortTransaction(logs: Logs, id: string): Promise<void> {
     })
 }
 
-async function unfinished({ coordination }: Logs): Promise<Known[]> {
+async function unfinished({ coordination }: CoordinatorContext): Promise<Known[]> {
   if (!coordination.exists) return []
   return (await coordination.ask('transactions', { prefix: '', isUnfinished: true })).transactions
 }
 
-function summaryOf({ entries }: Logs, known: Known): TransactionSummary {
+function summaryOf({ entries }: CoordinatorContext, known: Known): TransactionSummary {
   const { outcome, startedAt, timeoutMs } = known
   const partitions = known.partitions.map(placeOf).flatMap(({ log, partition }) => {
     const entry = entries.ofTopic(logTopicOf(log, partition))

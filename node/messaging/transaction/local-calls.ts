@@ -1,4 +1,5 @@
 /** Implements `ProducerCalls` on a peer, with the operations that also serve Kafka's producers. */
+
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
@@ -6,12 +7,11 @@ import type { TopicName } from '../../base/types.ts'
 import { recordsOfBlock, setBlockTransaction } from '../../base/wire/block.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { coordinatorLog, isOwn, logTopicOf } from '../../base/wire/topic.ts'
-import { coordinatedNameOf } from '../coordinator/coordination.ts'
+import { type CoordinatorContext, coordinatedNameOf } from '../coordinator/coordination.ts'
 import { type PartitionKey, placeOf } from '../coordinator/member.ts'
 import { CoordinatorRefused } from '../coordinator/refusal.ts'
 import type { ProducerRef, TransactionRef } from '../coordinator/transactions.ts'
 import { BlockRefused } from '../log/access/appender.ts'
-import type { Logs } from '../log-api/logs.ts'
 import type { ProducerCalls, ProducerParts } from './calls.ts'
 import { aborted, commitUnknown, fenced } from './errors.ts'
 
@@ -19,7 +19,7 @@ type Request<C extends keyof ProducerCalls> = Parameters<ProducerCalls[C]>[0]
 
 const interrupted = 'it has exceeded its `timeoutMs`, or an operator has aborted it'
 
-export function localProducerParts(logs: Logs): ProducerParts {
+export function localProducerParts(logs: CoordinatorContext): ProducerParts {
   return {
     calls: new LocalCalls(logs),
     now: () => logs.clock.now(),
@@ -32,9 +32,9 @@ export function localProducerParts(logs: Logs): ProducerParts {
 }
 
 class LocalCalls implements ProducerCalls {
-  readonly #logs: Logs
+  readonly #logs: CoordinatorContext
 
-  constructor(logs: Logs) {
+  constructor(logs: CoordinatorContext) {
     this.#logs = logs
   }
 

@@ -6,6 +6,7 @@ import { UnmetOptions } from '../../broker/unmet-options.ts'
 import { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { Commits } from '../../messaging/commit/commits.ts'
+import { appendDeadLetter } from '../../messaging/group/delivery/dead-letter.ts'
 import { Groups } from '../../messaging/group/groups.ts'
 import { PatternGroups } from '../../messaging/group/pattern/pattern-groups.ts'
 import { Logs } from '../../messaging/log-api/logs.ts'
@@ -196,7 +197,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     ...shared,
     queueHost: queueHostOf({ ...shared, queues, groups, deadLetters }),
     registry: entries,
-    onDeadLetter: (to) => queues.rules.catalog.addKind(to, 'dead-letters'),
+    sendDeadLetter: (to, letter) =>
+      appendDeadLetter(topics, to, letter).then(() => queues.rules.catalog.addKind(to, 'dead-letters')),
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
     routing,
     registryFetched,

@@ -1,7 +1,7 @@
 /** What a program is told while the leader of a partition is away. */
 import * as assert from 'uvu/assert'
 import { Appender, noMajority } from '../../../node/messaging/log/access/appender.ts'
-import type { Append } from '../../../node/messaging/log/replica/lead.ts'
+import type { Append } from '../../../node/messaging/log/contract.ts'
 import { handClock } from '../../helper/clock.ts'
 import { codeOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'

@@ -2,7 +2,7 @@
 import { limits } from '../../../node/base/limits.ts'
 import { Appender, noMajority } from '../../../node/messaging/log/access/appender.ts'
 import type { ReplicaId } from '../../../node/messaging/log/consensus/replica-id.ts'
-import type { Append } from '../../../node/messaging/log/replica/lead.ts'
+import type { Append } from '../../../node/messaging/log/contract.ts'
 import type { LogMessage } from '../../../node/messaging/log/transport/message.ts'
 import { appendOf, requestOf } from '../../../node/messaging/log/transport/requests.ts'
 import type { Cluster, Machine } from './cluster.ts'

@@ -9,7 +9,7 @@ import type { Clock } from '../../../base/ports.ts'
 import type { PeerId } from '../../../base/types.ts'
 import { type RecordInput, recordSize } from '../../../base/wire/body.ts'
 import { stretchedMs } from '../../../network/host/round-trips.ts'
-import type { Append } from '../replica/lead.ts'
+import type { Append } from '../contract.ts'
 import type { BlockRefusal } from '../state/producers.ts'
 import type { AppendOutcome, Closure } from '../transport/message.ts'
 
@@ -364,14 +364,4 @@ export function noMajority(log: string, partition: number, missing: PeerId[], vo
     : `no leader has been elected${missing.length > 0 ? `, and ${unreachable}` : ''}. Reads still work`
   const message = `cannot append to partition ${partition} of log ${log} without a majority of its voters: ${why}`
   return new GrapevineError('NoMajority', message, { log, partition, missing })
-}
-
-export function queueHasNoMajority(queue: string, log: string, missing: PeerId[], voters: number): Error {
-  const why = missing.length > 0 ? `${missing.join(', ')} cannot be reached` : 'no leader has answered'
-  const isMajorityMissing = missing.length > 0 && 2 * missing.length >= voters
-  const advice = isMajorityMissing
-    ? `If they are permanently lost, run \`grapevine log recover '${log}'\``
-    : 'Try again'
-  const message = `queue ${queue} needs a majority of its replicas, but ${why}. ${advice}`
-  return new GrapevineError('NoMajority', message, { log, partition: 0, missing })
 }

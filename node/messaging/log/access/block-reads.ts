@@ -1,4 +1,5 @@
 /** Reads a replica's records as blocks, and finds records by time. See docs/internals/logs.md, "Reading blocks". */
+
 import type { CodecName } from '../../../base/types.ts'
 import {
   blockAt,
@@ -10,9 +11,14 @@ import {
   setBlockTime,
 } from '../../../base/wire/block.ts'
 import type { BlockRecord } from '../../../base/wire/block-record.ts'
+import type { Replica } from '../contract.ts'
 import type { Partition } from '../replica/partition.ts'
 import { exactRecordOf } from '../state/block-part.ts'
 import { type LogPart, passingBlocksOf } from '../state/log-part.ts'
+
+/** A replica whose batches can be read as they are stored. */
+export type BlockReplica = Replica &
+  Pick<Partition, 'stored' | 'kept' | 'batchAt' | 'release' | 'bytesFrom' | 'expiredEnd'>
 
 /** The readable range of a partition. */
 export interface Bounds {
@@ -48,13 +54,13 @@ interface Found {
   readonly next: number
 }
 
-export function boundsOf({ start, stored }: Partition): Bounds {
+export function boundsOf({ start, stored }: BlockReplica): Bounds {
   return { start, end: stored.chain.committedEnd, stable: stored.stableEnd }
 }
 
 /** Returns no blocks if the offset is out of range, or if its records are damaged on this replica. */
 export async function readBlocks(
-  partition: Partition,
+  partition: BlockReplica,
   { offset, bytesMax, isStableOnly }: BlockQuery,
   tombstones: CodecName | undefined,
   onMore?: (offset: number) => void,
@@ -81,7 +87,7 @@ export async function readBlocks(
 }
 
 async function* blocksFrom(
-  partition: Partition,
+  partition: BlockReplica,
   offset: number,
   end: number,
   tombstones: CodecName | undefined,
@@ -150,7 +156,7 @@ function fillerAt(offset: number): Uint8Array[] {
  * Returns null if there is no such record, and undefined if the records cannot be read now.
  */
 export async function findByTime(
-  partition: Partition,
+  partition: BlockReplica,
   time: number | 'latest',
 ): Promise<TimedOffset | null | undefined> {
   const ranges = [...partition.kept.ranges, ...partition.stored.times.ranges]
@@ -175,7 +181,7 @@ export async function findByTime(
 
 /** Lists the offsets and times of the next records. Omits blocks whose records are all older than `timeMin`. */
 async function timesFrom(
-  partition: Partition,
+  partition: BlockReplica,
   offset: number,
   timeMin: number,
 ): Promise<{ found: Iterable<TimedOffset>; next: number } | undefined> {

@@ -5,13 +5,13 @@
 
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
-import type { Logs } from '../../log-api/logs.ts'
 import { partitionOf } from '../catalog/entries.ts'
 import { isMajority } from '../consensus/majority.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
+import type { LeaderCall } from '../contract.ts'
 import type { Partition } from '../replica/partition.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { ProducerState } from '../state/producers.ts'
-import type { LeaderCall } from '../transport/leader-calls.ts'
 import { type Appender, BlockRefused } from './appender.ts'
 import { BlockPrefetch } from './block-prefetch.ts'
 import {
@@ -35,11 +35,11 @@ const producersCall: LeaderCall<object, { producers: readonly ProducerState[] }>
 
 /** Methods that ask the leader reject with `NoMajority` if no leader responds within `timeoutMs`. */
 export class Blocks {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #prefetch: BlockPrefetch
   readonly #appenders = new Map<TopicName, Appender>()
 
-  constructor(logs: Logs) {
+  constructor(logs: ReplicatedLogs) {
     this.#logs = logs
     this.#prefetch = new BlockPrefetch(logs.clock)
     const { calls } = logs

@@ -1,12 +1,13 @@
 /** Counts the replicas of a partition, and waits until more of them have a record than its commit needed. */
+
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { expecting } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Members } from '../../../cluster/members/members.ts'
-import type { Logs } from '../../log-api/logs.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
-import type { LeaderCall } from '../transport/leader-calls.ts'
+import type { LeaderCall } from '../contract.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 
 /** `count` replicas, including the leader, must be running and have the records before `end`. */
 interface Wanted {
@@ -18,10 +19,10 @@ interface Wanted {
 const copiesCall: LeaderCall<Wanted, { count: number }> = { name: 'copies' }
 
 export class Copies {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #members: Members
 
-  constructor(logs: Logs, members: Members) {
+  constructor(logs: ReplicatedLogs, members: Members) {
     this.#members = members
     this.#logs = logs
     logs.calls.serve(copiesCall, async (partition, { end, count, timeoutMs }) => {

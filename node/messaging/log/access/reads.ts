@@ -11,16 +11,16 @@ import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { LogReadOptions, TopicName } from '../../../base/types.ts'
-import type { Logs } from '../../log-api/logs.ts'
 import { isMajority } from '../consensus/majority.ts'
 import { peerOf } from '../consensus/replica-id.ts'
 import type { Partition } from '../replica/partition.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { LogPart } from '../state/log-part.ts'
 import type { PartitionView } from '../transport/views.ts'
 import { findByTime } from './block-reads.ts'
 
 export class Reads {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   /**
    * For each partition, all records before the offset `end` are known to be committed. A forced recovery changes the
    * partition's `recoveryEpoch`, which invalidates `end`.
@@ -29,7 +29,7 @@ export class Reads {
   /** The replicas that have already learned where the log ends. Each replica asks only once after it is opened. */
   readonly #compared = new WeakSet<Partition>()
 
-  constructor(logs: Logs) {
+  constructor(logs: ReplicatedLogs) {
     this.#logs = logs
   }
 

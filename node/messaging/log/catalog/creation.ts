@@ -5,17 +5,18 @@ import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
-import type { Logs, LogsOptions } from '../../log-api/logs.ts'
 import { type CheckedLogOptions, checkKeySettings, logConflict } from '../access/settings.ts'
 import { peerOf } from '../consensus/replica-id.ts'
+import type { LogsOptions } from '../options.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import { founderOf, type LogEntry, topicsOf } from './entries.ts'
 import { forgetGrowth, type GrowthParts, grow } from './growth.ts'
 
 export class Creation {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #options: LogsOptions
 
-  constructor(logs: Logs, options: LogsOptions) {
+  constructor(logs: ReplicatedLogs, options: LogsOptions) {
     this.#logs = logs
     this.#options = options
   }
@@ -48,7 +49,7 @@ export class Creation {
     await this.#awaitVoters(topics)
     // A repeated call completes the latest growth, in case the first call failed here.
     const from = added.length > 0 ? entry.partitions : (grown.founders?.at(-1)?.from ?? grown.partitions)
-    await this.#logs.sharing.extend(topicsOf(grown), from)
+    await this.#logs.hooks.onGrown(topicsOf(grown), from)
   }
 
   async delete(entry: LogEntry): Promise<void> {

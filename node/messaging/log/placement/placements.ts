@@ -10,7 +10,7 @@ import { isLogTopic } from '../../../base/wire/topic.ts'
 import type { Entry } from '../../../cluster/registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
 import { deletionsOf } from '../../../cluster/registry/topics.ts'
-import type { LogsOptions } from '../../log-api/logs.ts'
+import type { LogsOptions } from '../options.ts'
 
 /** In both lists, the first peer is the preferred leader. */
 export interface Placement {

@@ -2,6 +2,7 @@
  * Measures how partitions are spread over the members, and stores a more even placement. The leaders carry out the
  * moves, so this peer is not needed afterwards. See docs/internals/claims.md, "Rebalancing".
  */
+
 import { z } from 'zod'
 import { closedError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
@@ -9,9 +10,10 @@ import { expecting } from '../../../base/tasks.ts'
 import type { Balance, PartitionMove, PeerId, PeerLoad, RebalanceOptions, TopicName } from '../../../base/types.ts'
 import { checkOptions } from '../../../base/validate.ts'
 import { evensOut } from '../../../cluster/members/spread.ts'
-import type { Logs, LogsOptions } from '../../log-api/logs.ts'
 import { type LogEntry, partitionOf, topicsOf } from '../catalog/entries.ts'
 import { peerOf } from '../consensus/replica-id.ts'
+import type { LogsOptions } from '../options.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import { isSameSet, leaderFirst, type Placement } from './placements.ts'
 import { changeOf, type PlanPartition, type PlanPeer, plan } from './plan.ts'
 
@@ -37,10 +39,10 @@ const atOnce = 200
 const unevenShare = 0.2
 
 export class Rebalancer {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #options: LogsOptions
 
-  constructor(logs: Logs, options: LogsOptions) {
+  constructor(logs: ReplicatedLogs, options: LogsOptions) {
     this.#logs = logs
     this.#options = options
   }

@@ -4,12 +4,14 @@
  *
  * A copy that must stay gets a replica, even without a vote, because only a replica applies retention and compaction.
  */
+
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { isLogTopic } from '../../../base/wire/topic.ts'
-import type { Logs, LogsOptions } from '../../log-api/logs.ts'
 import { peerOf } from '../consensus/replica-id.ts'
+import type { LogsOptions } from '../options.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { PartitionView } from '../transport/views.ts'
 import { isSameSet } from './placements.ts'
 
@@ -17,7 +19,7 @@ import { isSameSet } from './placements.ts'
 const atOnce = 100
 
 export class Shedding {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #options: LogsOptions
   /** For each spare copy, the end of its partition at the previous check. */
   #ends = new Map<TopicName, number>()
@@ -26,7 +28,7 @@ export class Shedding {
   #checkedAt = 0
   #isChecking = false
 
-  constructor(logs: Logs, options: LogsOptions) {
+  constructor(logs: ReplicatedLogs, options: LogsOptions) {
     this.#logs = logs
     this.#options = options
   }

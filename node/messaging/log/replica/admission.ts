@@ -4,9 +4,9 @@
  * pass.
  */
 import { blockHeaderOf } from '../../../base/wire/block.ts'
+import type { Append } from '../contract.ts'
 import type { StoredChain } from '../state/stored-chain.ts'
 import type { Closure } from '../transport/message.ts'
-import type { Append } from './lead.ts'
 
 /** A partition that has this register accepts no more records. A register is ordered with the records. */
 export const terminatedRegister = 'terminated'

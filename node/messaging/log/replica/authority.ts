@@ -2,10 +2,11 @@
  * Decides whether a leader may act without committing a batch first. Hearing a majority is not enough after a pause or
  * a network partition, because those voters may have elected another leader meanwhile.
  */
+
 import { limits } from '../../../base/limits.ts'
-import type { Logs } from '../../log-api/logs.ts'
 import { isMajority } from '../consensus/majority.ts'
-import type { Partition } from './partition.ts'
+import type { Replica } from '../contract.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 
 /** The commits with which a leader has tried to prove that it still leads. */
 interface Proof {
@@ -16,13 +17,13 @@ interface Proof {
 }
 
 export class Authority {
-  readonly #logs: Logs
-  /** Keyed by `Partition.leadership`, so that a proof does not outlast the leadership for which it was made. */
+  readonly #logs: ReplicatedLogs
+  /** Keyed by `Replica.leadership`, so that a proof does not outlast the leadership for which it was made. */
   readonly #proofs = new WeakMap<object, Proof>()
   #pauses = 0
   #lookedAt = Number.POSITIVE_INFINITY
 
-  constructor(logs: Logs) {
+  constructor(logs: ReplicatedLogs) {
     this.#logs = logs
   }
 
@@ -34,7 +35,7 @@ export class Authority {
   }
 
   /** After a pause or a silence, this requests a commit, and returns false until that commit has succeeded. */
-  holds(partition: Partition): boolean {
+  holds(partition: Replica): boolean {
     this.look()
     const period = partition.leadership
     if (period === undefined) return false

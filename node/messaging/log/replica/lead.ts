@@ -20,6 +20,7 @@ import type { Opening } from '../consensus/opening.ts'
 import type { Position } from '../consensus/position.ts'
 import { QuickVoters } from '../consensus/quick-voters.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
+import type { Append, OnOutcomes } from '../contract.ts'
 import {
   type BatchNotes,
   encodeNotes,
@@ -33,29 +34,10 @@ import type { BlockRefusal } from '../state/producers.ts'
 import type { Register, RegisterChange } from '../state/registers.ts'
 import { describeBlock, type StoredChain } from '../state/stored-chain.ts'
 import { writerEpochIn, writerEpochRegister } from '../state/writer-epoch.ts'
-import type { AppendItem, AppendOutcome, RegisterRequest } from '../transport/message.ts'
+import type { AppendOutcome, RegisterRequest } from '../transport/message.ts'
 import type { PartitionOptions } from './partition.ts'
 
-/** A request to append records. They come from one publisher, and are ordered by sequence number. */
-export interface Append {
-  readonly publisher: string
-  readonly floor: number
-  /** If true, the value of each record is a block (see `wire/block.ts`). */
-  readonly hasBlocks?: boolean | undefined
-  readonly items: readonly (AppendItem & { readonly record: Omit<RecordInput, 'time'> })[]
-  readonly screen?: Screen
-}
-
-/** Lets a queue decide about each new record. It replaces the `expect` conditions. */
-export interface Screen {
-  /** Returns the offset of the original if the record is a duplicate, and undefined to append the record. */
-  judge(item: Item): number | 'full' | undefined
-  onAdded(offset: number, record: RecordInput): void
-}
-
 type Item = Append['items'][number]
-
-export type OnOutcomes = (outcomes: AppendOutcome[]) => void
 
 export interface LeadOptions
   extends Pick<PartitionOptions, 'stamp' | 'announce' | 'readsBlocks' | 'witnesses' | 'onSealed'> {

@@ -13,14 +13,15 @@ import type { Batch } from '../../../base/wire/head.ts'
 import type { SigningKey } from '../../../base/wire/key.ts'
 import type { Recipients } from '../../../network/sync/broadcast.ts'
 import { FeedWriter } from '../../../storage/feed/writer.ts'
-import type { PartitionSizes } from '../../log-api/backlogs.ts'
-import { Backlog, type BacklogSources } from '../../log-progress/unacknowledged.ts'
 import { Campaign, type Promised, termsPerRecovery } from '../consensus/campaign.ts'
 import { isMajority } from '../consensus/majority.ts'
 import type { Opening } from '../consensus/opening.ts'
 import type { Position } from '../consensus/position.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
+import type { Append, OnOutcomes, Replica } from '../contract.ts'
 import { bytesFrom, type LogRule, type Release, removalBy } from '../retention/removal.ts'
+import type { PartitionSizes } from '../retention/unacknowledged.ts'
+import { Backlog, type BacklogSources } from '../retention/unacknowledged.ts'
 import type { Kept } from '../snapshot/base-keeper.ts'
 import type { Finished } from '../snapshot/base-move.ts'
 import type { BaseFiles } from '../snapshot/stored-base.ts'
@@ -32,7 +33,7 @@ import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage, RegisterRequest } from '../transport/message.ts'
 import type { ReplicaCopy } from '../transport/views.ts'
 import { Admission, type Blockage } from './admission.ts'
-import { type Append, Lead, type OnOutcomes } from './lead.ts'
+import { Lead } from './lead.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { Loader } from './loader.ts'
 
@@ -110,7 +111,7 @@ export interface PartitionOptions {
   onFailed(error: unknown): void
 }
 
-export class Partition {
+export class Partition implements Replica {
   readonly #options: PartitionOptions
   readonly rewinds: Loader['rewinds']
   readonly #loader: Loader
@@ -199,7 +200,22 @@ export class Partition {
     return this.#loader.stored
   }
 
-  /** The first offset that can be read. */
+  get registers(): Replica['registers'] {
+    return this.stored.registers
+  }
+
+  get committedEnd(): number {
+    return this.stored.chain.committedEnd
+  }
+
+  get stableEnd(): number {
+    return this.stored.stableEnd
+  }
+
+  get end(): number {
+    return this.stored.contents.end
+  }
+
   get start(): number {
     return this.stored.contents.start
   }
@@ -252,7 +268,6 @@ export class Partition {
     return this.#lead !== undefined
   }
 
-  /** Whether this replica is the leader and the first batch of its term is committed. */
   get isOpeningCommitted(): boolean {
     return this.#lead?.isOpeningCommitted === true
   }
@@ -309,13 +324,6 @@ export class Partition {
     return this.#lead?.length
   }
 
-  /**
-   * Adds records to the leader's write queue. Returns false if this replica is not the leader, or if the queue is full.
-   * Throws `RecordTooLarge`.
-   *
-   * `source` is the replica on the publisher's peer. We count the records from each source, so that leadership can move
-   * to the voter that publishes the most.
-   */
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
     if (this.#lead?.hasRoom !== true) return false
     const verdict = this.#admission.judge(append, this.stored, this.#blockage)
@@ -326,48 +334,35 @@ export class Partition {
     return true
   }
 
-  /**
-   * Adds a change of a register (a named value of the partition) to the leader's write queue. Returns false if this
-   * replica is not the leader, or if the queue is full.
-   */
   setRegister(request: RegisterRequest, onCommitted: (register: Register | undefined) => void): boolean {
     if (this.#lead?.hasRoom !== true) return false
     this.#lead.setRegister(request, onCommitted)
     return true
   }
 
-  /** Like `setRegister`, but changes several registers atomically and unconditionally. Also false without room. */
   setRegisters(values: ReadonlyMap<string, Uint8Array>): boolean {
     if (this.#lead?.hasRoom !== true) return false
     this.#lead.setRegisters(values)
     return true
   }
 
-  /** Identifies this replica's time as the leader. Unlike the term, it stays the same during a change of voters. */
   get leadership(): object | undefined {
     return this.#lead
   }
 
-  /**
-   * Commits one more batch, and then calls `act`. That proves that this replica was the leader at the time of the call,
-   * and that its earlier appends are committed. `act` is never called if this replica is not the leader, or steps down.
-   */
   confirm(act: () => void): void {
     this.#lead?.confirm(act)
   }
 
-  /** Invites another voter to become the leader, because this leader cannot read its own records. */
   handOver(): void {
     if (this.#lead !== undefined) this.#duties.handOver(this.#lead)
   }
 
-  /** Removes the records before `offset`, which must be committed. Has no effect unless this replica is the leader. */
   removeBefore(offset: number): void {
     const { newestRemoval } = this.stored.contents
     if (offset > newestRemoval.start) this.#lead?.remove({ ...newestRemoval, start: offset })
   }
 
-  /** Compacts the records before `offset`, if their uncompacted batches take at least `bytesMin` on disk. */
   compactBefore(offset: number, bytesMin: number): void {
     const { newestRemoval } = this.stored.contents
     const bytesAt = (from: number) => bytesFrom(this.stored, this.#options.log, from)
@@ -375,10 +370,6 @@ export class Partition {
       this.#lead?.remove({ ...newestRemoval, compacted: offset })
   }
 
-  /**
-   * Reads the next committed records from `offset`, unless `offset` has reached `end`. Markers and aborted records are
-   * left out. Returns undefined if the records are damaged or have not arrived yet.
-   */
   async read(offset: number, end = this.stored.stableEnd): Promise<LogPart | undefined> {
     if (offset >= end) return undefined
     const { chain, producers } = this.stored

@@ -9,10 +9,6 @@ import { coordinatorLog, schemaLogPrefix } from '../../../base/wire/topic.ts'
 import { paceOf } from '../../../cluster/registry/log-cleaning.ts'
 import type { Need } from '../../../storage/store/space.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
-import { queueGroup } from '../../group/settings.ts'
-import type { Logs, LogsOptions } from '../../log-api/logs.ts'
-import { Progress } from '../../log-progress/progress.ts'
-import { committedProgress } from '../../log-progress/progress-store.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
 import { founderOf, type LogEntry, partitionOf } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
@@ -26,6 +22,8 @@ import {
   shedPartitions,
 } from '../consensus/replica-state.ts'
 import { VoterChoice, type VoterChoiceOptions } from '../consensus/voter-choice.ts'
+import type { LogsOptions } from '../options.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { PartitionView } from '../transport/views.ts'
 import type { Waits } from '../waits.ts'
 import { Pacing } from './pacing.ts'
@@ -36,7 +34,7 @@ const fetchMs = 1_000
 type ReplicasOptions = LogsOptions & Omit<VoterChoiceOptions, 'hasDisk' | 'reach'> & { waits: Waits }
 
 export class Replicas {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #options: ReplicasOptions
   readonly ageClock: AgeClock
   readonly partitions = new Map<TopicName, Partition>()
@@ -51,7 +49,7 @@ export class Replicas {
   /** When the age clock was last read, on the monotonic clock. A peer without replicas does not read it. */
   #agedAt: number
 
-  constructor(logs: Logs, options: ReplicasOptions) {
+  constructor(logs: ReplicatedLogs, options: ReplicasOptions) {
     this.#logs = logs
     this.#options = options
     this.ageClock = new AgeClock(options.clock.now())
@@ -81,9 +79,6 @@ export class Replicas {
     return opening.finally(() => this.#opening.delete(topic))
   }
 
-  /**
-   * Returns this peer's replica of a partition. If the replica must be opened first, waits briefly for it to catch up.
-   */
   async copyOf(topic: TopicName): Promise<Partition> {
     this.use(topic, limits.logReadCopyMs)
     const known = this.partitions.get(topic)
@@ -184,7 +179,7 @@ export class Replicas {
 
   tick(): void {
     const { friends, members } = this.#options
-    if (this.partitions.size > 0 || this.#logs.queues.isInUse) this.#logs.remotes?.tick()
+    if (this.partitions.size > 0 || this.#logs.hooks.needsHeartbeats()) this.#logs.remotes?.tick()
     const cluster = [this.#logs.me, ...(this.#logs.remotes?.alive() ?? [])].map(
       (each) => `${each} ${members.departureOf(peerOf(each))}`,
     )
@@ -220,9 +215,7 @@ export class Replicas {
       me: this.#logs.me,
       creator: founderOf(entry, topic),
       hasKeyIndex: entry.keyIndex !== false,
-      ...(entry.queue && {
-        finishedIn: ({ registers }) => committedProgress(registers, queueGroup) ?? new Progress({ offset: 0 }),
-      }),
+      finishedIn: entry.queue && this.#logs.hooks.finishedIn,
       isRecreated: entry.isRecreated === true,
       key,
       log,
@@ -243,7 +236,8 @@ export class Replicas {
       backlog: {
         rules: () => this.#logs.backlogs.rulesOf(entry),
         now: () => this.#ageNow(),
-        neededElsewhere: () => this.#logs.backlogs.neededElsewhere(entry, topic),
+        neededHere: this.#logs.hooks.neededHere,
+        neededElsewhere: () => this.#logs.hooks.neededElsewhere(entry, topic),
       },
       ...(!entry.queue && {
         onSealed: (records, bytes) => this.#logs.topics.traffic.ofLog(topic).onStored(records, bytes),
@@ -257,10 +251,7 @@ export class Replicas {
       roundTripMs: (replicas) => this.#logs.roundTripMs(replicas),
       readsBlocks: (replica) => this.#logs.remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
-      // Moving the coordinator gains nothing, and repeats the requests that are in progress.
-      mayTransfer: (isPreferred) =>
-        (isPreferred || (entry.name !== coordinatorLog && this.#logs.queues.mayTransfer(topic))) &&
-        this.pacing.mayTransfer(),
+      mayTransfer: (isPreferred) => (isPreferred || this.#logs.hooks.mayTransfer(topic)) && this.pacing.mayTransfer(),
       // A leader of an earlier version would hand the partition back.
       isPreferred: (replica) =>
         this.#logs.placements.peersOf(topic)?.[0] === peerOf(replica) &&

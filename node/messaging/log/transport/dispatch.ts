@@ -5,12 +5,12 @@ import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { isLogTopic } from '../../../base/wire/topic.ts'
-import type { Logs } from '../../log-api/logs.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { AppendOutcome, LogMessage } from './message.ts'
 import { appendOf } from './requests.ts'
 
-export function dispatch(logs: Logs, from: ReplicaId, topic: TopicName, message: LogMessage): void {
+export function dispatch(logs: ReplicatedLogs, from: ReplicaId, topic: TopicName, message: LogMessage): void {
   if (!isLogTopic(topic)) throw new WireError('not a partition of a log')
   logs.friends.keep(peerOf(from))
   const partition = logs.partition(topic)
@@ -34,7 +34,7 @@ export function dispatch(logs: Logs, from: ReplicaId, topic: TopicName, message:
       const { publisher } = append
       const answer = (outcomes: AppendOutcome[]) =>
         void logs.remotes?.send(from, topic, { type: 'appended', publisher, outcomes })
-      const isTaken = partition !== undefined && logs.append(partition, append, answer, from)
+      const isTaken = partition !== undefined && logs.hooks.append(partition, append, answer, from)
       if (!isTaken) logs.leaders.sendView(from, topic)
       return
     }

@@ -3,30 +3,24 @@
  * until a response arrives, so handlers must tolerate a repeated request. Requests and responses are JSON. A response
  * can also have binary `data`.
  */
+
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { buffer } from '../../../base/wire/bytes.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { jsonOf } from '../../../base/wire/json.ts'
-import type { Logs, LogsOptions } from '../../log-api/logs.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
+import type { Handler, LeaderCall } from '../contract.ts'
+import type { LogsOptions } from '../options.ts'
 import type { Partition } from '../replica/partition.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { LogMessage } from './message.ts'
-
-/** Identifies one kind of call. The field `types` is never set, and only carries the types. */
-export interface LeaderCall<Request, Answer> {
-  readonly name: string
-  readonly types?: [Request, Answer]
-}
 
 type LeaderCallsOptions = Pick<LogsOptions, 'host' | 'onStorageError'>
 
 interface Answer {
   readonly data?: readonly Uint8Array[]
 }
-
-/** Resolves with undefined to decline the call, which the caller then sends again. */
-type Handler<R, A> = (partition: Partition, request: R) => Promise<A | undefined> | A | undefined
 
 interface Pending {
   readonly topic: TopicName
@@ -39,9 +33,9 @@ interface Pending {
 }
 
 export class LeaderCalls {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #options: LeaderCallsOptions
-  readonly #handlers = new Map<string, Handler<never, object>>()
+  readonly #handlers = new Map<string, Handler<Partition, never, object>>()
   readonly #pending = new Map<number, Pending>()
   /** For each partition, one function for each call that is being handled. The function declines the call. */
   readonly #running = new Map<TopicName, Set<() => void>>()
@@ -49,19 +43,15 @@ export class LeaderCalls {
   #next: number | undefined
   #isClosed = false
 
-  constructor(logs: Logs, options: LeaderCallsOptions) {
+  constructor(logs: ReplicatedLogs, options: LeaderCallsOptions) {
     this.#logs = logs
     this.#options = options
   }
 
-  serve<R, A extends object>({ name }: LeaderCall<R, A>, handler: Handler<R, A>): void {
+  serve<R, A extends object>({ name }: LeaderCall<R, A>, handler: Handler<Partition, R, A>): void {
     this.#handlers.set(name, handler)
   }
 
-  /**
-   * Rejects with `NoMajority` if no leader responds in time. The call may then still have taken effect. If `request` is
-   * a function, it is called each time that the request is sent.
-   */
   ask<R, A extends object>(
     topic: TopicName,
     { name }: LeaderCall<R, A>,
@@ -116,7 +106,6 @@ export class LeaderCalls {
     }
   }
 
-  /** Rejects the calls to the partitions for which `isAffected` returns true. */
   fail(isAffected: (topic: TopicName) => boolean, error: unknown): void {
     for (const [id, { topic }] of this.#pending) if (isAffected(topic)) this.#fail(id, error)
   }

@@ -3,21 +3,20 @@
 import { limits } from '../../../base/limits.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Presence } from '../../../network/presence/presence.ts'
-import type { Logs } from '../../log-api/logs.ts'
-import { groupsIn } from '../../log-progress/members.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import { isSameSet } from '../placement/placements.ts'
 import type { Partition } from '../replica/partition.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import { type PartitionView, Views } from './views.ts'
 
 export class Leaders {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly #presence: Presence
   /** For each partition without a local replica, the last state that another peer reported. */
   readonly remoteViews = new Map<TopicName, PartitionView>()
   readonly views: Views
 
-  constructor(logs: Logs, presence: Presence) {
+  constructor(logs: ReplicatedLogs, presence: Presence) {
     this.#logs = logs
     this.#presence = presence
     this.views = new Views(logs.clock, (topic) => this.ask(topic))
@@ -44,7 +43,7 @@ export class Leaders {
   viewOf({ term, leader, voters, copies, stored, isLeading, isOpeningCommitted }: Partition): PartitionView {
     const missing = voters.filter((voter) => !this.#logs.isThere(voter))
     const present = copies.filter(({ replica }) => voters.includes(replica) || this.#logs.isThere(replica))
-    const groups = groupsIn(stored.registers.committedNames()).slice(0, limits.logGroupsListedMax)
+    const groups = this.#logs.hooks.groupsIn(stored.registers.committedNames()).slice(0, limits.logGroupsListedMax)
     const isOpening = isLeading && !isOpeningCommitted
     return { term, leader, voters, missing, isOpening, end: stored.chain.committedEnd, copies: present, groups }
   }

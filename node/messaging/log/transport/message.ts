@@ -7,7 +7,6 @@ import type { TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { MessageReader, MessageWriter } from '../../../base/wire/protobuf.ts'
 import { readTopic } from '../../../base/wire/topic.ts'
-import type { MemberReport } from '../../log-group/coordinator.ts'
 import type { Position } from '../consensus/position.ts'
 import { type ReplicaId, readReplicaId } from '../consensus/replica-id.ts'
 import { type BlockRefusal, blockRefusals } from '../state/producers.ts'
@@ -78,6 +77,15 @@ export interface RegisterRequest {
   readonly isNews?: boolean
   /** The heartbeat of a group member. A member attaches it when it reads the group's member list. */
   readonly member?: MemberReport | undefined
+}
+
+/** The heartbeat that each member sends once a second. */
+export interface MemberReport {
+  readonly id: string
+  readonly leaseMs: number
+  /** True if the member has not received a member list yet, so the group may have to be created. */
+  readonly isNew: boolean
+  readonly isLeaving: boolean
 }
 
 /** The messages between the replicas of a partition, and between publishers and the leader. */

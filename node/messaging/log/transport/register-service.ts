@@ -1,28 +1,21 @@
-/**
- * Carries register requests to the leader of a partition, and answers them on the leader. The heartbeats of group
- * members travel as register requests, so this file also runs the groups' coordinator.
- */
-import type { TopicName } from '../../../base/types.ts'
-import type { Logs } from '../../log-api/logs.ts'
-import { Coordinator } from '../../log-group/coordinator.ts'
+/** Carries register requests to the leader of a partition, and answers them on the leader. */
+
+import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
 import type { Partition } from '../replica/partition.ts'
+import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { Register } from '../state/registers.ts'
 import type { LogMessage, RegisterRequest } from './message.ts'
 import { RegisterRequests } from './register-requests.ts'
 
-/**
- * A reserved request id, which tells a peer that a group's member list has changed. The leader sends this id in an
- * unsolicited `registered` response. The ids of real requests start at 1.
- */
-const membersChanged = 0
+/** The id of an unsolicited `registered` response. The ids of real requests start at 1. */
+const notice = 0
 
 export class RegisterService {
-  readonly #logs: Logs
+  readonly #logs: ReplicatedLogs
   readonly requests: RegisterRequests
-  readonly #coordinator: Coordinator
 
-  constructor(logs: Logs) {
+  constructor(logs: ReplicatedLogs) {
     this.#logs = logs
     this.requests = new RegisterRequests({
       clock: logs.clock,
@@ -30,34 +23,20 @@ export class RegisterService {
       roundTripMs: (topic) => logs.roundTripMs(logs.votersOf(topic)),
       lateError: (topic) => logs.noMajority(topic),
     })
-    this.#coordinator = new Coordinator({
-      clock: logs.steady,
-      committed: (topic, name) => this.#logs.partition(topic)?.stored.registers.committed(name),
-      termOf: (topic) => {
-        const partition = this.#logs.partition(topic)
-        return partition?.isOpeningCommitted ? partition.term : undefined
-      },
-      partitionsOf: (topic) => this.#logs.entries.ofTopic(topic)?.partitions ?? 0,
-      set: (topic, name, expect, value) => this.#logs.setRegister(topic, { name, expect, value }),
-      silentMs: (peer) => this.#logs.remotes?.silentMs(peer),
-      onChanged: (topic, peers) => {
-        for (const peer of peers) {
-          const replica = this.#logs.remotes?.replicaOf(peer)
-          if (replica === undefined) this.#onMembersChanged(topic)
-          else this.#logs.remotes?.send(replica, topic, { type: 'registered', id: membersChanged, register: undefined })
-        }
-      },
-    })
   }
 
-  tick(): void {
-    this.requests.tick()
-    this.#coordinator.tick()
+  /** Tells peers that a register of the partition has changed. The notice can be lost. */
+  notify(topic: TopicName, peers: Iterable<PeerId>): void {
+    for (const peer of peers) {
+      const replica = this.#logs.remotes?.replicaOf(peer)
+      if (replica === undefined) this.#logs.hooks.onNotice(topic)
+      else this.#logs.remotes?.send(replica, topic, { type: 'registered', id: notice, register: undefined })
+    }
   }
 
   onMessage(from: ReplicaId, topic: TopicName, message: LogMessage & { type: 'register' | 'registered' }): void {
     if (message.type === 'registered') {
-      if (message.id === membersChanged) this.#onMembersChanged(topic)
+      if (message.id === notice) this.#logs.hooks.onNotice(topic)
       this.requests.onAnswer(topic, message.id, message.register)
       return
     }
@@ -109,11 +88,7 @@ export class RegisterService {
     const onFailed = this.#logs.clock.tasks.reporting('answer a group member')
     if (member === undefined) answer(partition.stored.registers.committed(name))
     // If the report fails, the member gets no answer and repeats its heartbeat.
-    else this.#coordinator.onReport(partition.topic, name, member).then(answer, onFailed)
+    else this.#logs.hooks.onReport(partition.topic, name, member).then(answer, onFailed)
     return true
-  }
-
-  #onMembersChanged(topic: TopicName): void {
-    for (const member of this.#logs.members) member.onMembersChanged?.(topic)
   }
 }

@@ -3,7 +3,7 @@ import { limits } from '../../../base/limits.ts'
 import { BodyBuilder, recordSize } from '../../../base/wire/body.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { openRecords } from '../../../base/wire/record.ts'
-import type { Append } from '../replica/lead.ts'
+import type { Append } from '../contract.ts'
 import type { AppendItem, AppendRequest } from './message.ts'
 
 export function requestOf({ publisher, floor, items }: Append): AppendRequest {

@@ -1,6 +1,6 @@
 /** The calls from any peer to the leader of a queue's log. A call can arrive twice, and at two leaders. */
 import type { PeerId } from '../../../base/types.ts'
-import type { LeaderCall } from '../../log/transport/leader-calls.ts'
+import type { LeaderCall } from '../../log/contract.ts'
 
 /**
  * Names a consumer, or one call of `receive`: `PEER/RUN/NAME`. `RUN` is the start time of the peer's process. The name

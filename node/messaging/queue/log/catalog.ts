@@ -2,6 +2,7 @@
  * Finds, creates and deletes the hidden logs of queues. The claim on the log's name, `$queues.HASH`, fixes a queue's
  * engine. The log's registry entry names the queue, and is never rewritten, so no earlier version can strip that name.
  */
+
 import { hash } from 'node:crypto'
 import { GrapevineError, isError } from '../../../base/errors.ts'
 import type { FeedId, TopicName } from '../../../base/types.ts'
@@ -9,7 +10,7 @@ import { getOrAdd } from '../../../base/wire/maps.ts'
 import { logTopicOf, queueLogPrefix } from '../../../base/wire/topic.ts'
 import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
 import type { LogEntry } from '../../log/catalog/entries.ts'
-import type { Logs } from '../../log-api/logs.ts'
+import type { LogContext } from '../../log/context.ts'
 import type { QueueRef } from './messages.ts'
 
 export interface QueueLog extends QueueRef {
@@ -24,12 +25,12 @@ export interface QueueLog extends QueueRef {
 
 export class QueueLogs {
   readonly byTopic = new Map<TopicName, QueueLog>()
-  readonly #logs: Logs
+  readonly #logs: LogContext
   readonly #registry: TopicRegistry
   /** Oldest first. A queue has several logs while a deletion spreads, or after two clusters have merged. */
   readonly #byName = new Map<TopicName, QueueLog[]>()
 
-  constructor(logs: Logs, registry: TopicRegistry) {
+  constructor(logs: LogContext, registry: TopicRegistry) {
     this.#logs = logs
     this.#registry = registry
   }

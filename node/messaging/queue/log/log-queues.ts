@@ -6,33 +6,34 @@
  * - `leader/` runs one queue on its leader.
  * - `catalog.ts` maps queues to their logs.
  */
+
 import { waitAtMost } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { expecting, operatingErrors } from '../../../base/tasks.ts'
-import type { GroupEvent, TopicName } from '../../../base/types.ts'
+import type { GroupEvent, PeerId, TopicName } from '../../../base/types.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
+import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
 import type { LogEntry } from '../../log/catalog/entries.ts'
-import type { Partition } from '../../log/replica/partition.ts'
-import type { LeaderCall } from '../../log/transport/leader-calls.ts'
-import type { Logs, LogsOptions } from '../../log-api/logs.ts'
-import { sharingErrors } from '../../log-sharing/calls.ts'
+import { peerOf, type ReplicaId } from '../../log/consensus/replica-id.ts'
+import type { Append, LeaderCall, OnOutcomes, Replica } from '../../log/contract.ts'
+import { sharingErrors } from '../../log-progress/refusal.ts'
 import type { LogEngine, QueueHost } from '../backend.ts'
 import * as calls from './calls.ts'
 import { type QueueLog, QueueLogs } from './catalog.ts'
 import { LogQueue } from './client/queue.ts'
-import { QueueLeader } from './leader/leader.ts'
+import { type LeaderContext, QueueLeader } from './leader/leader.ts'
 
 export class LogQueues implements LogEngine {
   readonly catalog: QueueLogs
-  readonly #logs: Logs
+  readonly #logs: LeaderContext
   readonly #host: QueueHost
   readonly #open = new Map<TopicName, LogQueue>()
   /** Keyed by partition. */
   readonly #leaders = new Map<TopicName, QueueLeader>()
   #announcedAt = 0
 
-  constructor(logs: Logs, { queueHost, topicRegistry }: LogsOptions) {
+  constructor(logs: LeaderContext, queueHost: QueueHost, topicRegistry: TopicRegistry) {
     this.#logs = logs
     this.#host = queueHost
     this.catalog = new QueueLogs(logs, topicRegistry)
@@ -71,7 +72,7 @@ export class LogQueues implements LogEngine {
   }
 
   /** Returns undefined unless the partition belongs to a queue, and this peer leads it. */
-  leaderOf(partition: Partition): QueueLeader | undefined {
+  leaderOf(partition: Replica): QueueLeader | undefined {
     const { topic } = partition
     const [known, log] = [this.#leaders.get(topic), this.catalog.byTopic.get(topic)]
     if (known?.isCurrent) return known
@@ -81,6 +82,26 @@ export class LogQueues implements LogEngine {
       return getOrAdd(this.#leaders, topic, () => new QueueLeader(this.#logs, this.#host, partition, log))
     queueMicrotask(() => this.#deleteLog(log))
     return undefined
+  }
+
+  append(partition: Replica, append: Append, onOutcomes: OnOutcomes, source: ReplicaId): boolean {
+    if (!this.catalog.byTopic.has(partition.topic)) return partition.append(append, onOutcomes, source)
+    return !append.hasBlocks && this.leaderOf(partition)?.sends.append(append, onOutcomes, source) === true
+  }
+
+  noMajority(topic: TopicName, missing: PeerId[], voters: number): Error | undefined {
+    const queue = this.catalog.byTopic.get(topic)
+    if (queue === undefined) return undefined
+    const { name: log, creator } = queue.entry
+    // Until a log has its first batch, only its creator can lead it.
+    if (voters === 0 && !this.#logs.isThere(creator)) missing.push(peerOf(creator))
+    const why = missing.length > 0 ? `${missing.join(', ')} cannot be reached` : 'no leader has answered'
+    const isMajorityMissing = missing.length > 0 && 2 * missing.length >= voters
+    const advice = isMajorityMissing
+      ? `If they are permanently lost, run \`grapevine log recover '${log}'\``
+      : 'Try again'
+    const message = `queue ${queue.name} needs a majority of its replicas, but ${why}. ${advice}`
+    return new GrapevineError('NoMajority', message, { log, partition: 0, missing })
   }
 
   /** A new leader reads the whole backlog, so a long queue keeps its leader unless that leader must go. */
@@ -200,7 +221,7 @@ export class LogQueues implements LogEngine {
     logs.calls.serve(call, async (partition, request) => {
       const [leader, arrivedAt] = [this.leaderOf(partition), logs.steady.now()]
       await leader?.loaded
-      if (!logs.sharing.authority.holds(partition)) await new Promise<void>((resolve) => partition.confirm(resolve))
+      if (!logs.authority.holds(partition)) await new Promise<void>((resolve) => partition.confirm(resolve))
       return leader?.isCurrent ? handler(leader, request, arrivedAt).catch(expecting(...sharingErrors)) : undefined
     })
   }

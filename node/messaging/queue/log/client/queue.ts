@@ -19,8 +19,8 @@ import type {
 import { type DeliveredRecord, parseReceipt, Settlement } from '../../../group/delivery/delivered-record.ts'
 import type { DeliveryId } from '../../../group/delivery/delivery.ts'
 import { peerOf } from '../../../log/consensus/replica-id.ts'
-import type { LeaderCall } from '../../../log/transport/leader-calls.ts'
-import type { Logs } from '../../../log-api/logs.ts'
+import type { LogContext } from '../../../log/context.ts'
+import type { LeaderCall } from '../../../log/contract.ts'
 import { type Codec, codecOf } from '../../../topic/codec.ts'
 import { asOriginal, originalOf } from '../../../topic/compaction-copy.ts'
 import { DeliveredMessage } from '../../../topic/message.ts'
@@ -48,7 +48,7 @@ import { LogWriter } from './writer.ts'
 export class LogQueue implements LogBackend {
   readonly name: TopicName
   readonly feed: FeedId
-  readonly logs: Logs
+  readonly logs: LogContext
   readonly log: QueueLog
   readonly writer: LogWriter
   readonly loans: Loans
@@ -63,7 +63,7 @@ export class LogQueue implements LogBackend {
   #calls = 0
   #failure: unknown
 
-  constructor(logs: Logs, host: QueueHost, log: QueueLog) {
+  constructor(logs: LogContext, host: QueueHost, log: QueueLog) {
     this.name = log.name
     this.feed = log.feed
     this.logs = logs

@@ -1,11 +1,12 @@
 /** Sends this peer's messages for one queue to the queue's leader, in order. It stands in for the topic's publisher. */
+
 import { Wakeup } from '../../../../base/async.ts'
 import { GrapevineError, isError } from '../../../../base/errors.ts'
 import { limits } from '../../../../base/limits.ts'
 import type { Headers } from '../../../../base/types.ts'
 import { type RecordInput, recordSize } from '../../../../base/wire/body.ts'
 import type { Appender } from '../../../log/access/appender.ts'
-import type { Logs } from '../../../log-api/logs.ts'
+import type { LogContext } from '../../../log/context.ts'
 import type { RecordWriter, Sink } from '../../../topic/publisher.ts'
 import { tooLong } from '../../intake.ts'
 import type { QueueLog } from '../catalog.ts'
@@ -19,7 +20,7 @@ interface Write {
 }
 
 export class LogWriter implements RecordWriter {
-  readonly #logs: Logs
+  readonly #logs: LogContext
   readonly #log: QueueLog
   readonly #change = new Wakeup()
   #appender: Appender | undefined
@@ -29,7 +30,7 @@ export class LogWriter implements RecordWriter {
   #bytes = 0
   #failure: unknown
 
-  constructor(logs: Logs, log: QueueLog) {
+  constructor(logs: LogContext, log: QueueLog) {
     this.#logs = logs
     this.#log = log
   }

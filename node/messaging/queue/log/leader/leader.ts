@@ -6,16 +6,17 @@
  * - `sends.ts` admits messages. `dispatcher.ts` delivers them to the consumers of `consumer-registry.ts`.
  * - `dead-letters.ts`, `migration.ts` and `mirror.ts` work in the background.
  */
+
 import { sleep, waitAtMost } from '../../../../base/async.ts'
 import { limits } from '../../../../base/limits.ts'
 import { ownPrefix } from '../../../../base/message/headers.ts'
 import type { Timer } from '../../../../base/ports.ts'
-import type { GroupSettings, PeerId } from '../../../../base/types.ts'
+import type { GroupEvent, GroupSettings, PeerId, TopicName } from '../../../../base/types.ts'
 import { queueGroup } from '../../../group/settings.ts'
-import type { Partition } from '../../../log/replica/partition.ts'
-import type { Logs } from '../../../log-api/logs.ts'
+import type { LogContext } from '../../../log/context.ts'
+import type { Replica } from '../../../log/contract.ts'
 import { Progress, progressPrefix } from '../../../log-progress/progress.ts'
-import { refuse, sharingErrors } from '../../../log-sharing/calls.ts'
+import { refuse, sharingErrors } from '../../../log-progress/refusal.ts'
 import type { QueueHost } from '../../backend.ts'
 import type { Rules } from '../../rules.ts'
 import { type Counted, type Holder, type Lost, processOf, type SettleRequest } from '../calls.ts'
@@ -35,10 +36,12 @@ import { Sends } from './sends.ts'
 const [patienceMs, wakeMsMin] = [10, 20]
 const purgesKept = 10
 
+export type LeaderContext = LogContext & { readonly queues: { emit(name: TopicName, event: GroupEvent): void } }
+
 export class QueueLeader {
-  readonly logs: Logs
+  readonly logs: LeaderContext
   readonly host: QueueHost
-  readonly partition: Partition
+  readonly partition: Replica
   readonly queue: QueueLog
   readonly state: QueueState
   readonly loans: Loans
@@ -66,7 +69,7 @@ export class QueueLeader {
   #retainedSince: number | undefined
 
   /** A new leader's registers include all changes that it will commit, so the state can be opened at once. */
-  constructor(logs: Logs, host: QueueHost, partition: Partition, queue: QueueLog) {
+  constructor(logs: LeaderContext, host: QueueHost, partition: Replica, queue: QueueLog) {
     this.logs = logs
     this.host = host
     this.partition = partition
@@ -96,7 +99,7 @@ export class QueueLeader {
   }
 
   get committedEnd(): number {
-    return this.partition.stored.chain.committedEnd
+    return this.partition.committedEnd
   }
 
   /** Throws `SharingRefused` if the leadership has ended, like the progress store. */
@@ -185,7 +188,7 @@ export class QueueLeader {
       const before = state.index.size
       for (const offset of state.index.offsets())
         if (!keepInFlight || state.index.standingOf(offset) !== 'lent') state.finish(offset)
-      const done = { id, end: this.partition.stored.contents.end, removed: before - state.index.size }
+      const done = { id, end: this.partition.end, removed: before - state.index.size }
       this.sends.ids.clear()
       state.learn({ purges: [...purges, done].slice(-purgesKept) })
       return done
@@ -246,7 +249,7 @@ export class QueueLeader {
   /** Reads the expiry of each indexed message again. A message cannot expire until it has been read. */
   async #readExpiries(): Promise<void> {
     const { state, logs, partition } = this
-    const [since, end] = [this.#retainedSince, partition.stored.contents.end]
+    const [since, end] = [this.#retainedSince, partition.end]
     let next = 0
     const read = async () => {
       const { committedEnd } = this
@@ -294,7 +297,7 @@ export class QueueLeader {
   #freeDisk(): void {
     const { partition, state } = this
     const end = Math.min(this.committedEnd, this.sends.ids.firstOffset ?? this.committedEnd, this.mirror.needed)
-    const progress = partition.stored.registers.committed(progressPrefix + queueGroup)
+    const progress = partition.registers.committed(progressPrefix + queueGroup)
     if (progress === undefined || end <= partition.start) return
     partition.removeBefore(Math.min(end, Progress.decode(progress).next))
     const keptBytes = Object.values(state.index.bytes).reduce((sum, bytes) => sum + bytes, 100 * state.index.size)

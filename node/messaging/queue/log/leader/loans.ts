@@ -54,7 +54,7 @@ export class Loans {
     const before = this.#state.index.noteOf(offset) ?? undelivered
     if (before.attempt >= receivesMaxOf(settings)) return void this.giveUp(offset, 'max-receives')
     const [attempt, firstAt, until] = [before.attempt + 1, before.firstAt || now, now + settings.visibilityMs]
-    const token = Math.max(partition.stored.registers.version, before.token) + 1
+    const token = Math.max(partition.registers.version, before.token) + 1
     const note = this.#shared({ state: 'lent', attempt, token, firstAt, until, holder, number }, like)
     this.#state.change(offset, 'lent', note, Number.POSITIVE_INFINITY)
     return note

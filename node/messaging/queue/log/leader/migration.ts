@@ -94,8 +94,7 @@ export class Migration {
       if (leader.act(() => partition.append(append, () => undefined))) break
       await logs.clock.tasks.sleep(limits.logTickMs)
     }
-    if (partition.stored.contents.end - leader.committedEnd > limits.groupConcurrencyMax)
-      await leader.state.store.saved()
+    if (partition.end - leader.committedEnd > limits.groupConcurrencyMax) await leader.state.store.saved()
   }
 }
 

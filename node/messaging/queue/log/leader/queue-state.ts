@@ -3,13 +3,14 @@
  * change goes through this class, which stores it with the queue's progress store. The register `loans/FIRST` has the notes of
  * one page of the index, and the register `queue` has the facts about the whole queue. Both are JSON.
  */
+
 import { limits } from '../../../../base/limits.ts'
 import type { DeadReason, FeedId } from '../../../../base/types.ts'
 import { getOrAdd } from '../../../../base/wire/maps.ts'
 import { pageSpan, type Standing } from '../../../group/index/page.ts'
 import { QueueIndex } from '../../../group/index/queue-index.ts'
 import { queueGroup } from '../../../group/settings.ts'
-import type { Partition } from '../../../log/replica/partition.ts'
+import type { Replica } from '../../../log/contract.ts'
 import { type Attachment, ProgressStore } from '../../../log-progress/progress-store.ts'
 import type { Holder } from '../calls.ts'
 
@@ -50,7 +51,7 @@ export class QueueState implements Attachment {
   readonly store: ProgressStore
   /** The messages that each holder has in flight, in the order of their delivery. */
   readonly held = new Map<Holder, Set<number>>()
-  readonly #partition: Partition
+  readonly #partition: Replica
   readonly #changedPages = new Set<number>()
   #facts: Facts
   #hasNewFacts = false
@@ -58,7 +59,7 @@ export class QueueState implements Attachment {
   #finished: [from: number, to: number][] = []
   #loaded: { first: number; notes: Note[] } | undefined
 
-  constructor(partition: Partition) {
+  constructor(partition: Replica) {
     this.#partition = partition
     this.store = ProgressStore.load(partition, queueGroup) ?? ProgressStore.start(partition, queueGroup, 0, false)
     this.store.attachment = this
@@ -93,7 +94,7 @@ export class QueueState implements Attachment {
   /** Deletes the pages whose messages were finished just before an earlier leader stopped. Call this after loading. */
   dropUnusedPages(): void {
     this.#loaded = undefined
-    for (const name of this.#partition.stored.registers.committedNames()) {
+    for (const name of this.#partition.registers.committedNames()) {
       const first = name.startsWith(pagePrefix) ? Number(name.slice(pagePrefix.length)) : undefined
       if (first !== undefined && this.index.notesFrom(first).length === 0) this.#touch(first)
     }
@@ -165,7 +166,7 @@ export class QueueState implements Attachment {
   }
 
   #stored<T>(name: string): T | undefined {
-    const register = this.#partition.stored.registers.get(name)
+    const register = this.#partition.registers.get(name)
     return register && JSON.parse(Buffer.from(register.value).toString())
   }
 }

@@ -4,19 +4,18 @@
  * See docs/concepts/logs.md, "Acknowledged records and backlogs".
  */
 
-import { getOrAdd } from '../../base/wire/maps.ts'
-import type { BacklogRules } from '../../cluster/registry/topics.ts'
-import { bytesFrom, endOfAge, type Release, startOfLast } from '../log/retention/removal.ts'
-import type { Register } from '../log/state/registers.ts'
-import type { PartitionLog, StoredChain } from '../log/state/stored-chain.ts'
-import { Progress, progressPrefix } from './progress.ts'
-import { decodeRedriveList, redrivenAfter, redrivenPrefix } from './redriven.ts'
+import type { BacklogRules } from '../../../cluster/registry/topics.ts'
+import type { Registers } from '../state/registers.ts'
+import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
+import { bytesFrom, endOfAge, type Release, startOfLast } from './removal.ts'
 
 export interface BacklogSources {
   /** Returns undefined if the log has none of these rules. */
   rules(): BacklogRules | undefined
   /** The time against which the ages of records are measured. */
   now(): number
+  /** Returns the first offset that is needed according to the partition's own registers, or `Infinity`. */
+  neededHere(registers: Registers): number
   /**
    * Resolves with the first offset that is needed by a group whose progress is not stored in this partition, or with
    * `Infinity`. Rejects if that is unknown.
@@ -24,17 +23,20 @@ export interface BacklogSources {
   neededElsewhere(): Promise<number>
 }
 
-interface Needs {
-  readonly first: number
-  /** How many entries of its redrive list the group has taken. */
-  readonly taken: number
+export interface PartitionSizes {
+  /** The size on disk of the records that can be read, and of the backlog. */
+  readonly bytes: number
+  readonly backlogBytes: number
+  /** What the leader now does with new records, if the backlog is above its quota. */
+  readonly blockage?: 'refuse' | 'hold' | undefined
+  /** Set while the partition refuses records, because its peers are low on disk. */
+  readonly lacksDisks?: boolean
 }
 
 export class Backlog {
   readonly #sources: BacklogSources | undefined
   readonly #stored: () => StoredChain
   readonly #log: PartitionLog
-  readonly #needs = new WeakMap<Register, Needs>()
   #neededElsewhere = Number.POSITIVE_INFINITY
   #isReviewing = false
   /** The end of the records that are older than the backlog quota allows. */
@@ -120,27 +122,8 @@ export class Backlog {
     return this.#stored().chain.committedEnd
   }
 
-  /** Returns the first offset that a group with progress in this partition needs. Uncommitted changes count too. */
   #neededHere(): number {
     const { registers, chain } = this.#stored()
-    let needed = chain.committedEnd
-    for (const name of registers.names()) {
-      if (!name.startsWith(progressPrefix)) continue
-      const list = registers.get(redrivenPrefix + name.slice(progressPrefix.length))
-      for (const register of [registers.committed(name), registers.get(name)]) {
-        if (register === undefined) continue
-        const { first, taken } = this.#needsOf(register)
-        const redriven = list === undefined ? [] : redrivenAfter(decodeRedriveList(list), taken)
-        needed = Math.min(needed, first, ...redriven.map(([, offset]) => offset))
-      }
-    }
-    return needed
-  }
-
-  #needsOf(register: Register): Needs {
-    return getOrAdd(this.#needs, register, () => {
-      const { next, redriven } = Progress.decode(register)
-      return { first: Math.min(next, ...[...redriven].map(([, offset]) => offset)), taken: redriven.taken }
-    })
+    return Math.min(chain.committedEnd, this.#sources?.neededHere(registers) ?? chain.committedEnd)
   }
 }
