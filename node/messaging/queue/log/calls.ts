@@ -29,18 +29,26 @@ export interface TakeRequest {
 }
 
 /** Consecutive messages that have the same facts. The last three are 0 for messages that are only browsed. */
-export type MessageRun = [
-  offset: number,
-  count: number,
-  time: number,
-  author: PeerId,
-  attempt: number,
-  token: number,
-  firstAt: number,
-]
+export interface MessageRun {
+  readonly offset: number
+  count: number
+  readonly time: number
+  readonly author: PeerId
+  readonly attempt: number
+  readonly token: number
+  readonly firstAt: number
+}
+
+export const encodeRun = (run: MessageRun) =>
+  [run.offset, run.count, run.time, run.author, run.attempt, run.token, run.firstAt] as const
+type WireRun = ReturnType<typeof encodeRun>
+
+export function decodeRun([offset, count, time, author, attempt, token, firstAt]: WireRun): MessageRun {
+  return { offset, count, time, author, attempt, token, firstAt }
+}
 
 export interface Messages {
-  readonly runs: readonly MessageRun[]
+  readonly runs: readonly WireRun[]
   /** The records, encoded like the body of a batch. */
   readonly data?: readonly Uint8Array[]
 }
@@ -59,12 +67,27 @@ export interface Taken extends Messages {
  * that has already happened.
  */
 export type Verb = 'ack' | 'nack' | 'extend' | 'unused' | 'rejected' | 'undecodable' | 'finish'
-/** With `evenIfReturned`, the act also applies to a message that its consumer has already given back. */
-export type Act = [verb: Verb, offset: number, count: number, token: number, ms: number, evenIfReturned: boolean]
+/** Applies to `count` consecutive messages. */
+export interface Act {
+  readonly verb: Verb
+  readonly offset: number
+  count: number
+  readonly token: number
+  readonly ms: number
+  /** Whether the act also applies to a message that its consumer has already given back. */
+  readonly evenIfReturned: boolean
+}
+
+export const encodeAct = (act: Act) => [act.verb, act.offset, act.count, act.token, act.ms, act.evenIfReturned] as const
+type WireAct = ReturnType<typeof encodeAct>
+
+export function decodeAct([verb, offset, count, token, ms, evenIfReturned]: WireAct): Act {
+  return { verb, offset, count, token, ms, evenIfReturned }
+}
 export type Lost = 'settled' | 'expired'
 
 export interface SettleRequest {
-  readonly acts: readonly Act[]
+  readonly acts: readonly WireAct[]
   /** The requests for messages that must stop waiting. */
   readonly hurried: readonly (readonly [Holder, number])[]
   readonly left: readonly Holder[]

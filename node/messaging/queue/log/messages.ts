@@ -1,8 +1,10 @@
 /** Presents the records of a queue's log as records of the queue's topic. */
+
 import type { FeedId, PeerId, TopicName } from '../../../base/types.ts'
 import { openRecords, type RecordBatch } from '../../../base/wire/record.ts'
 import type { Opened } from '../../topic/message.ts'
 import type { MessageRun, Messages } from './calls.ts'
+import { decodeRun } from './calls.ts'
 
 /** The name of a queue, and the feed that stands for its log. A message's index in that feed is its offset. */
 export interface QueueRef {
@@ -24,13 +26,14 @@ export function openedOf({ name: topic, feed }: QueueRef, { records, at, offset,
   return { head: { feed, author, fields }, records, offset: offset - at }
 }
 
-export function* unpack(queue: QueueRef, { runs, data }: Messages): Generator<[Opened, number, MessageRun]> {
+export function* unpack(queue: QueueRef, { runs: sent, data }: Messages): Generator<[Opened, number, MessageRun]> {
   if (data?.[0] === undefined) return
-  const count = runs.reduce((sum, run) => sum + run[1], 0)
+  const runs = sent.map(decodeRun)
+  const count = runs.reduce((sum, run) => sum + run.count, 0)
   const records = openRecords(data[0], count)
   let at = 0
   for (const run of runs) {
-    const [first, length, time, author] = run
+    const { offset: first, count: length, time, author } = run
     for (let offset = first; offset < first + length; offset++, at++)
       yield [openedOf(queue, { records, at, offset, time, author }), at, run]
   }

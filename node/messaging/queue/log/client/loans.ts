@@ -1,4 +1,5 @@
 /** The messages of one queue that this peer's consumers have in flight. */
+
 import { Wakeup } from '../../../../base/async.ts'
 import { settleErrors } from '../../../../base/tasks.ts'
 import type { TopicName } from '../../../../base/types.ts'
@@ -8,7 +9,7 @@ import { leaseLost } from '../../../group/delivery/lease-lost.ts'
 import { queueGroup } from '../../../group/settings.ts'
 import type { Codec } from '../../../topic/codec.ts'
 import type { Opened } from '../../../topic/message.ts'
-import type { Verb } from '../calls.ts'
+import type { Act, Verb } from '../calls.ts'
 import type { LogQueue } from './queue.ts'
 
 /** The `index` of a loan is the message's offset, and its `term` is the leader's token for the delivery. */
@@ -76,7 +77,8 @@ export class Loans implements RecordHandler<Loan> {
   ack(loan: Loan, isPatient = false): Promise<void> {
     if (!isPatient || loan.isSettled) return this.#settleOnce(loan, 'ack')
     loan.isSettled = true
-    const settling = this.#queue.settler.settlePatiently(['ack', loan.index, 1, loan.term, 0, false])
+    const act: Act = { verb: 'ack', offset: loan.index, count: 1, token: loan.term, ms: 0, evenIfReturned: false }
+    const settling = this.#queue.settler.settlePatiently(act)
     this.#free(loan)
     return settling
   }
@@ -120,7 +122,7 @@ export class Loans implements RecordHandler<Loan> {
     const { index, term } = delivery
     const held = this.#held.get(index)
     const loan = held?.term === term ? held : undefined
-    const settling = settler.settle([verb, index, 1, term, ms, evenIfReturned])
+    const settling = settler.settle({ verb, offset: index, count: 1, token: term, ms, evenIfReturned })
     if (loan !== undefined && verb !== 'extend') this.#free(loan)
     else if (loan !== undefined) {
       loan.until = logs.steady.now() + ms

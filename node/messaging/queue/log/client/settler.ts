@@ -2,38 +2,36 @@
  * Sends this peer's settlements for one queue to the leader, in order. One call is in flight at a time. Without a
  * leader, the callers get `NoMajority`, but their settlements are still sent when a leader is back.
  */
+
 import { GrapevineError, isError } from '../../../../base/errors.ts'
 import { limits } from '../../../../base/limits.ts'
-import { awaitedElsewhere } from '../../../../base/tasks.ts'
-import { type Act, type Holder, type Lost, settleCall } from '../calls.ts'
+import { Round, Rounds } from '../../../log-progress/rounds.ts'
+import { type Act, encodeAct, type Holder, type Lost, settleCall } from '../calls.ts'
 import type { LogQueue } from './queue.ts'
 
-class Round {
+class QueueRound extends Round {
   readonly acts: Act[] = []
   readonly hurried: [Holder, number][] = []
   readonly left: Holder[] = []
-  readonly outcome = Promise.withResolvers<void>()
-  readonly ended = this.outcome.promise.catch(awaitedElsewhere)
   readonly lost = new Map<string, Lost>()
   isPatient = true
-  isOpen = true
   sends = 0
 }
 
-export class Settler {
+export class Settler extends Rounds<QueueRound> {
   readonly #queue: LogQueue
-  readonly #rounds: Round[] = []
-  #lastReturn: Round | undefined
+  #lastReturn: QueueRound | undefined
   #acts = 0
 
   constructor(queue: LogQueue) {
+    super()
     this.#queue = queue
   }
 
   /** Resolves when the act is committed, or with the reason why its delivery had ended. */
   async settle(act: Act): Promise<Lost | undefined> {
     const round = this.#add(act)
-    const key = `${round.acts.length - 1}/${act[1]}`
+    const key = `${round.acts.length - 1}/${act.offset}`
     round.isPatient = false
     await round.outcome.promise
     return round.lost.get(key)
@@ -54,26 +52,21 @@ export class Settler {
     return round.ended
   }
 
-  /** Resolves when all settlements so far have been confirmed or have failed. */
-  done(): Promise<void> | undefined {
-    return this.#rounds.at(-1)?.ended
-  }
-
   /** Like `done`, for the messages that were given back. Later messages must not overtake them. */
   returned(): Promise<void> | undefined {
     return this.#lastReturn?.ended
   }
 
-  #add(act: Act): Round {
+  #add(act: Act): QueueRound {
     if (this.#acts >= limits.queueSettlementsMax) {
       const message = `too many acknowledgements are waiting for the leader of queue ${this.#queue.name}: try again later`
       throw new GrapevineError('QueueFull', message, { limitBytes: 0 })
     }
     const round = this.#open()
     const last = round.acts.at(-1)
-    const [verb, offset, , token, ms, evenIfReturned] = act
-    const isAlike = last?.[0] === verb && last[3] === token && last[4] === ms && last[5] === evenIfReturned
-    if (isAlike && last[1] + last[2] === offset) last[2]++
+    const { verb, offset, token, ms, evenIfReturned } = act
+    const isAlike = last?.verb === verb && last.token === token && last.ms === ms
+    if (isAlike && last.evenIfReturned === evenIfReturned && last.offset + last.count === offset) last.count++
     else {
       round.acts.push(act)
       this.#acts++
@@ -82,38 +75,33 @@ export class Settler {
     return round
   }
 
-  #open(): Round {
-    const last = this.#rounds.at(-1)
-    if (last?.isOpen && last.acts.length < limits.logLoansMax) return last
-    const round = new Round()
-    if (this.#rounds.push(round) === 1) queueMicrotask(() => void this.#sendAll().catch(round.outcome.reject))
-    return round
+  #open(): QueueRound {
+    const last = this.rounds.at(-1)
+    return last?.isOpen && last.acts.length < limits.logLoansMax ? last : this.begin(new QueueRound())
   }
 
-  async #sendAll(): Promise<void> {
-    for (let round = this.#rounds[0]; round !== undefined; round = this.#rounds[0]) {
+  protected async send(round: QueueRound): Promise<void> {
+    for (;;) {
       try {
-        await this.#send(round)
+        await this.#ask(round)
       } catch (error) {
-        for (const each of this.#rounds) {
+        for (const each of this.rounds) {
           each.isOpen = false
           each.outcome.reject(error)
         }
         if (isError(error, 'NoMajority')) continue
       }
-      this.#rounds.shift()
       this.#acts -= round.acts.length
       if (this.#lastReturn === round) this.#lastReturn = undefined
-      round.outcome.resolve()
+      return
     }
   }
 
-  async #send(round: Round): Promise<void> {
+  async #ask(round: QueueRound): Promise<void> {
     const { acts, hurried, left } = round
     const isPatient =
       round.isPatient && round !== this.#lastReturn && left.length === 0 && this.#queue.consumers.size > 0
-    round.isOpen = false
-    const request = () => ({ acts, hurried, left, isPatient, isRepeat: round.sends++ > 0 })
+    const request = () => ({ acts: acts.map(encodeAct), hurried, left, isPatient, isRepeat: round.sends++ > 0 })
     const { lost, inFlight } = await this.#queue.ask(settleCall, request)
     this.#queue.onInFlight(inFlight)
     for (const [act, offset, reason] of lost) round.lost.set(`${act}/${offset}`, reason)

@@ -1,4 +1,4 @@
-/** Sends this peer's messages for one queue to the queue's leader, in order. It stands in for the topic's publisher. */
+/** Sends this peer's messages for one queue to the queue's leader, in order. */
 
 import { Wakeup } from '../../../../base/async.ts'
 import { GrapevineError, isError } from '../../../../base/errors.ts'

@@ -19,7 +19,7 @@ import { Progress, progressPrefix } from '../../../log-progress/progress.ts'
 import { refuse, sharingErrors } from '../../../log-progress/refusal.ts'
 import type { QueueHost } from '../../backend.ts'
 import type { Rules } from '../../rules.ts'
-import { type Counted, type Holder, type Lost, processOf, type SettleRequest } from '../calls.ts'
+import { type Counted, decodeAct, type Holder, type Lost, processOf, type SettleRequest } from '../calls.ts'
 import type { QueueLog } from '../catalog.ts'
 import { ConsumerRegistry } from './consumer-registry.ts'
 import { DeadLetters } from './dead-letters.ts'
@@ -148,8 +148,8 @@ export class QueueLeader {
   async settle({ acts, hurried, left, isPatient, isRepeat }: SettleRequest): Promise<[number, number, Lost][]> {
     const lost: [number, number, Lost][] = []
     this.act(() => {
-      for (const [at, act] of acts.entries()) {
-        const [verb, first, count] = act
+      for (const [at, act] of acts.map(decodeAct).entries()) {
+        const { verb, offset: first, count } = act
         for (let offset = first; offset < first + count; offset++) {
           const reason = this.loans.settle(act, offset)
           // The first copy of the request may have settled the message.

@@ -65,7 +65,7 @@ export class Loans {
   }
 
   /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */
-  settle([verb, , , token, ms, evenIfReturned]: Act, offset: number): Lost | undefined {
+  settle({ verb, token, ms, evenIfReturned }: Act, offset: number): Lost | undefined {
     const { index, purgedEnd } = this.#state
     const [standing, note] = [index.standingOf(offset), index.noteOf(offset)]
     // A consumer cannot know about a purge, so it may settle a purged message.

@@ -56,7 +56,7 @@ export class QueueState implements Attachment {
   #facts: Facts
   #hasNewFacts = false
   /** Acknowledgements mostly come in order, so the progress store gets them as ranges. */
-  #finished: [from: number, to: number][] = []
+  #finished: { from: number; to: number }[] = []
   #loaded: { first: number; notes: Note[] } | undefined
 
   constructor(partition: Replica) {
@@ -123,13 +123,13 @@ export class QueueState implements Attachment {
     }
     if (this.index.standingOf(offset) !== undefined) this.index.move(offset, undefined)
     const last = this.#finished.at(-1)
-    if (last?.[1] === offset) last[1]++
-    else this.#finished.push([offset, offset + 1])
+    if (last?.to === offset) last.to++
+    else this.#finished.push({ from: offset, to: offset + 1 })
     this.store.onChanged()
   }
 
   beforeWrite(): void {
-    this.store.finish(this.#finished)
+    this.store.finish(this.#finished.map(({ from, to }) => [from, to]))
     this.#finished = []
   }
 
@@ -156,11 +156,10 @@ export class QueueState implements Attachment {
   #encode(first: number): Uint8Array {
     const [all, numbers] = [this.index.notesFrom(first), new Map<Note, number>()]
     const runs: StoredPage['runs'] = []
-    for (let at = 0; at < all.length; at++) {
-      const [note, last] = [all[at], runs.at(-1)]
-      if (note === undefined) continue
-      if (last !== undefined && all[at - 1] === note) last[1]++
-      else runs.push([at, 1, getOrAdd(numbers, note, () => numbers.size)])
+    for (let at = 0, end = 1; at < all.length; at = end++) {
+      const note = all[at]
+      while (end < all.length && all[end] === note) end++
+      if (note !== undefined) runs.push([at, end - at, getOrAdd(numbers, note, () => numbers.size)])
     }
     return Buffer.from(runs.length === 0 ? '' : JSON.stringify({ notes: [...numbers.keys()], runs }))
   }

@@ -1,4 +1,5 @@
 /** Reads the messages of a queue from the leader's replica. Its methods reject with `DamageError`. */
+
 import { DamageError } from '../../../../base/errors.ts'
 import { limits } from '../../../../base/limits.ts'
 import { BodyBuilder } from '../../../../base/wire/body.ts'
@@ -6,6 +7,7 @@ import type { RecordBatch } from '../../../../base/wire/record.ts'
 import type { LogPart } from '../../../log/state/log-part.ts'
 import type { Opened } from '../../../topic/message.ts'
 import type { MessageRun, Messages } from '../calls.ts'
+import { encodeRun } from '../calls.ts'
 import { openedOf } from '../messages.ts'
 import type { QueueLeader } from './leader.ts'
 import type { Note } from './queue-state.ts'
@@ -57,12 +59,14 @@ export class Reader {
       body.addValue(nothing, record, record.length + 4)
       offsets.add(offset)
       const { time } = head.fields
-      if (last !== undefined && last[0] + last[1] === offset && last[2] === time && note === lastNote) last[1]++
-      else runs.push([offset, 1, time, head.author, note?.attempt ?? 0, note?.token ?? 0, note?.firstAt ?? 0])
+      const { attempt = 0, token = 0, firstAt = 0 } = note ?? {}
+      if (last?.time === time && last.offset + last.count === offset && note === lastNote) last.count++
+      else runs.push({ offset, count: 1, time, author: head.author, attempt, token, firstAt })
       lastNote = note
       return undefined
     })
-    return { offsets, messages: { runs, ...(body.count > 0 && { data: [body.use((raw) => raw.slice())] }) } }
+    const encoded = body.count > 0 && { data: [body.use((raw) => raw.slice())] }
+    return { offsets, messages: { runs: runs.map(encodeRun), ...encoded } }
   }
 
   #visit(part: LogPart, at: number, visit: Visit): ReturnType<Visit> {

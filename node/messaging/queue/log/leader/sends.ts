@@ -124,7 +124,8 @@ export class Sends implements Screen {
 
   #hold(sending: Sending): boolean {
     if (this.#heldBytes >= limits.publishQueueBytesMax / 2) return false
-    this.#heldBytes += sending[0].items.reduce((sum, { record }) => sum + recordSize(record), 0)
+    const [append] = sending
+    this.#heldBytes += append.items.reduce((sum, { record }) => sum + recordSize(record), 0)
     this.#held.push(sending)
     return true
   }
