@@ -6,8 +6,7 @@
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Outgoing, PublishOptions, TopicName } from '../base/types.ts'
-import { codecOf } from '../messaging/topic/codec.ts'
-import type { Outcomes, PublicTopic } from '../messaging/topic/topic.ts'
+import type { Outcomes } from '../messaging/topic/sender.ts'
 import { type Destination, Destinations, overheadOf, type Target, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
 import { brokerErrors } from './errors.ts'
@@ -113,7 +112,7 @@ export class Producer {
     const each = bytes / bodies.length
     this.#storing += bodies.length
     this.#hold(bytes)
-    this.#topic(name).publishAlike(bodies, headers, this.#confirming, {
+    this.#parts.queues.engines.senderTo(name).publishAlike(bodies, headers, this.#confirming, {
       onDone: (first, count) => {
         this.#hold(-each * count)
         outcomes.onStored(tag + first, count)
@@ -241,7 +240,7 @@ export class Producer {
     this.#batches.clear()
     for (const [queue, batch] of batches) {
       this.#hold(batch.bytes)
-      this.#topic(queue).publishEach(batch.records, this.#confirming, this.#outcomesOf(batch))
+      this.#parts.queues.engines.senderTo(queue).publishEach(batch.records, this.#confirming, this.#outcomesOf(batch))
     }
   }
 
@@ -255,10 +254,6 @@ export class Producer {
       onDone: (first, count) => settle(first, count, true),
       onFailed: (first, count, error) => settle(first, count, false, error),
     }
-  }
-
-  #topic(queue: TopicName): PublicTopic<Uint8Array> {
-    return this.#parts.topics.own<Uint8Array>(queue, codecOf('bytes'))
   }
 
   #settle(outcomes: SendOutcomes, tag: number, isStored: boolean, error?: unknown): void {

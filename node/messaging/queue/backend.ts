@@ -1,4 +1,5 @@
-/** The interfaces between a queue and its engine. `classic.ts` is one engine, and `log/queue/` is the other. */
+/** The interfaces between a queue and its engine. `classic/` is one engine, and `log/` is the other. */
+
 import type { Selector } from '../../base/message/selector/selector.ts'
 import type { PullIterator } from '../../base/pull-iterator.ts'
 import type {
@@ -21,6 +22,7 @@ import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import type { LoadBudget } from '../group/delivery/load-budget.ts'
 import type { Member } from '../group/member.ts'
 import type { Codec } from '../topic/codec.ts'
+import type { RecordWriter } from '../topic/publisher.ts'
 import type { QueueSeat } from './consumers.ts'
 import type { Rules } from './rules.ts'
 import type { checkReceiveOptions } from './settings.ts'
@@ -68,7 +70,7 @@ export interface EngineConsumer<T> extends PullIterator<DeliveredRecord<T>> {
   endForNow(): void
 }
 
-/** Everything but sending, which reaches both engines through `Topics.writerOf`. See `PublicQueue`. */
+/** Everything but sending, which reaches both engines through `Engines.senderTo`. See `PublicQueue`. */
 export interface QueueBackend {
   readonly settings: GroupSettings
   readonly inFlight: number
@@ -106,6 +108,7 @@ export interface LogCounts extends Counts, Pick<QueueSummary, 'members'> {
 }
 
 export interface LogBackend extends QueueBackend {
+  readonly writer: RecordWriter
   readonly feed: FeedId
   /** `since` is the time at which the queue got its log. */
   readonly log: { readonly name: TopicName; readonly since: number }

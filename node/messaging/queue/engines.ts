@@ -8,11 +8,15 @@ import { Listeners } from '../../base/listeners.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { GroupSettings, QueueEngineName, TopicName } from '../../base/types.ts'
 import { invalidOption } from '../../base/validate.ts'
+import { jsonOf } from '../../base/wire/json.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { forwardingQueue, namespaceOf } from '../../base/wire/namespace.ts'
 import { commandText } from '../../base/wire/shell.ts'
 import { type EntryKind, invalidValue } from '../../cluster/registry/kind.ts'
 import { type GroupChange, requestedChanges } from '../group/settings.ts'
+import { type Codec, codecOf } from '../topic/codec.ts'
+import type { SchemaGate } from '../topic/schema-gate.ts'
+import type { Sender } from '../topic/sender.ts'
 import type { LogEngine } from './backend.ts'
 import type { Catalog } from './catalog.ts'
 import type { Queues, QueuesOptions } from './queues.ts'
@@ -43,6 +47,8 @@ export class Engines {
   readonly #pending = new Map<TopicName, Promise<void>>()
   readonly #listeners = new Listeners<TopicName>()
   readonly #settings = new Map<TopicName, GroupSettings>()
+  /** Caches the parsed AMQP declarations, because each confirmation asks for its queue's type. */
+  readonly #declared = new Map<TopicName, { text: string; type: unknown }>()
 
   constructor(queues: Queues, options: QueuesOptions) {
     this.#queues = queues
@@ -69,8 +75,18 @@ export class Engines {
       await tell(await registry.put(prefix + encodeURIComponent(namespace), engine ?? ''))
   }
 
+  /** The sender chooses the engine for each message, because a queue can move to a log at any time. */
+  senderTo<T = Uint8Array>(name: TopicName, codec: Codec = codecOf('bytes'), gate?: SchemaGate): Sender<T> {
+    const { topics } = this.#options
+    return topics.sender(name, codec, () => this.logs.open(name)?.writer ?? topics.publishers.of(name).publisher, gate)
+  }
+
   isQuorum(name: TopicName): boolean {
-    return this.#catalog.settingsOf(name, 'amqp')?.includes('"x-queue-type":"quorum"') === true
+    const text = this.#catalog.settingsOf(name, 'amqp')
+    if (text === undefined) return false
+    if (this.#declared.get(name)?.text !== text)
+      this.#declared.set(name, { text, type: Object(jsonOf(text)).arguments?.['x-queue-type'] })
+    return this.#declared.get(name)?.type === 'quorum'
   }
 
   /** Whether this is a quorum queue or an SQS FIFO queue that would be on a log if it were created now. */
@@ -153,6 +169,7 @@ export class Engines {
   /** Call this when a queue's rules or options have changed, or when the queue was deleted. */
   onChanged(name: TopicName): void {
     this.#settings.delete(name)
+    this.#declared.delete(name)
   }
 
   onMove(name: TopicName, act: () => void): () => void {

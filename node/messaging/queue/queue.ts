@@ -24,7 +24,6 @@ import type {
   ReceiveOptions,
   SendOptions,
   Settling,
-  Topic,
   TopicName,
 } from '../../base/types.ts'
 import {
@@ -38,7 +37,7 @@ import {
 import { isLogFeed, parseTopic } from '../../base/wire/topic.ts'
 import { type DeliveredRecord, parseReceipt, Settlement } from '../group/delivery/delivered-record.ts'
 import { queueGroup } from '../group/settings.ts'
-import { type Codec, codecOf } from '../topic/codec.ts'
+import type { Codec } from '../topic/codec.ts'
 import type { Flow } from '../topic/traffic.ts'
 import type { Browsing, LatestDelivery, LogBackend, QueueBackend, SentRecord } from './backend.ts'
 import type { QueueCounts } from './classic/classic.ts'
@@ -64,7 +63,7 @@ import {
 export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'earlySends'> {
   name: TopicName
   codec: Codec
-  engines: Pick<Engines, 'onMove' | 'pending' | 'migrate'>
+  engines: Pick<Engines, 'onMove' | 'pending' | 'migrate' | 'senderTo'>
   isFifo: boolean
   /** Whether `createLog` must be called before the queue is used. */
   needsLog(): boolean
@@ -185,7 +184,7 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async #send(value: T, options: SendOptions, heldMs: number): Promise<Receipt> {
-    const { codec, rules, earlySends, isFifo } = this.#parts
+    const { codec, rules, earlySends, isFifo, engines, topics } = this.#parts
     const asked = checkSendOptions(options, isFifo)
     const { groupId, headers, confirm, timeoutMs } = asked
     if (earlySends.mustHold(options)) return this.#sendLater(value, options)
@@ -205,16 +204,16 @@ export class PublicQueue<T> implements Queue<T> {
       ...(confirm !== undefined && { confirm }),
       ...(timeoutMs !== undefined && { timeoutMs }),
     }
-    const topic = this.#topic<T>(codec)
+    const sender = engines.senderTo<T>(parseTopic(this.name), codec, topics.gate)
     // Check the rules too, because a member that is still opening has not applied the rules to its settings.
     const isRefusing = rules.intake.isRefusing(this.name)
     const mayRefuse = this.#log === undefined && this.backend.settings.overflow === 'reject-publish'
-    if (!isRefusing && !mayRefuse) return topic.publish(value, settings)
+    if (!isRefusing && !mayRefuse) return sender.publish(value, settings)
     const copy = copyOf(codec, value)
     const letter = { value: codec.encode(copy), headers: settings.headers, key: groupId }
     if (isRefusing) await rules.intake.requireRoom(this.name, letter)
     else if (!(await this.hasRoom())) throw tooLong(this.name)
-    return topic.publish(copy, settings)
+    return sender.publish(copy, settings)
   }
 
   /** Copies the value and the options, because the application may change them while the message is held. */
@@ -366,13 +365,13 @@ export class PublicQueue<T> implements Queue<T> {
   async redrive(options: RedriveOptions & { to?: string } = {}): Promise<number> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
     const to = options.to === undefined ? this.name : parseTopic(options.to)
-    const { name, topics, original } = this.#parts
+    const { name, engines, original } = this.#parts
     // Open the queue first, because only then does it know which dead-letter queue its peers have agreed on.
     await this.#use((backend) => backend.open())
     const dead = await this.#parts.open(this.backend.settings.deadLetter)
     if (to === dead.name)
       throw invalidOption('to', `is ${to}, which is the dead-letter queue itself: choose another queue`)
-    const topic = topics.own<Uint8Array>(to, codecOf('bytes'))
+    const topic = engines.senderTo(to)
     const target = { topic, group: queueGroup, headers: () => this.#parts.rules.intake.headersFor(to, {}) }
     const targetOf = (headers: Headers) => (isFrom({ name, group: queueGroup }, headers) ? target : undefined)
     return redrive({ dead, targetOf, original }, max, checkIds(options))
@@ -389,13 +388,13 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async moveLetters({ max, to, expiryOf, mayUse }: MoveOptions): Promise<number> {
-    const { name, topics, clock, open } = this.#parts
+    const { name, engines, clock, open } = this.#parts
     const original: RedriveParts['original'] = async (place, isNeeded) =>
       mayUse(to === undefined ? 'write' : 'read', place.name) ? this.#parts.original(place, isNeeded) : undefined
     const targetOf = (headers: Headers): Target | undefined => {
       const place = to === undefined ? placeOf(headers) : { name: parseTopic(to), group: queueGroup }
       if (place === undefined || (to === undefined && !mayUse('write', place.name))) return undefined
-      const topic = topics.own<Uint8Array>(place.name, codecOf('bytes'))
+      const topic = engines.senderTo(place.name)
       return { topic, group: place.group, headers: () => headersOf(expiryOf(place.name), clock.now()) }
     }
     return redrive({ dead: await open(name), targetOf, original }, max)
@@ -482,10 +481,6 @@ export class PublicQueue<T> implements Queue<T> {
 
   unbind(exchange: string, options?: BindOptions): Promise<void> {
     return this.#parts.bindings.unbind(this.name, exchange, options)
-  }
-
-  #topic<V>(codec: Codec): Topic<V> {
-    return this.#parts.topics.topic<V>(this.name, codec)
   }
 }
 

@@ -2,14 +2,16 @@
  * Sends dead letters back to their source. An earlier version of Grapevine may have stored a dead letter without its
  * value or headers. The missing parts are then restored from the original record.
  */
+
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { deadLetterHeaders, recipientHeader } from '../../base/message/headers.ts'
-import type { FeedId, Headers, ReceiveOptions, Topic, TopicName } from '../../base/types.ts'
+import type { FeedId, Headers, ReceiveOptions, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { isLogFeed, isOwn, isTopicName } from '../../base/wire/topic.ts'
 import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import { queueGroup } from '../group/settings.ts'
+import type { Sender } from '../topic/sender.ts'
 import type { QueueBackend } from './backend.ts'
 import { headersBeforeDeath, headersWithoutTimes } from './headers.ts'
 
@@ -39,7 +41,7 @@ export interface RedriveParts {
 export type Resend = (letter: Letter) => Promise<boolean>
 
 export interface Target {
-  topic: Topic<Uint8Array>
+  topic: Sender<Uint8Array>
   /** The only group on the topic that receives the resent record. For a queue, this is `_queue`. */
   group: string
   /** Returns headers to add to the record. If this throws, the dead letter is not moved. */

@@ -5,6 +5,7 @@
  * routing table is built on first use, so it costs nothing on a peer that uses no exchanges.
  * Topic and direct exchanges use a trie and a map. The other types examine every binding.
  */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { routingHeaders } from '../../base/message/headers.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
@@ -37,6 +38,7 @@ import type { TemporaryQueue } from '../queue/temporary/queue.ts'
 import { refusedError, type TemporaryQueues } from '../queue/temporary/queues.ts'
 import type { TemporarySendOptions } from '../queue/temporary/shared-queue.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
+import type { Sender } from '../topic/sender.ts'
 import type { Topics } from '../topic/topics.ts'
 import { AutoDeletion } from './auto-deletion.ts'
 import {
@@ -70,6 +72,7 @@ export interface RoutingOptions {
   topics: Topics
   policies: Policies
   clock: Clock
+  senderTo(queue: TopicName): Sender<Uint8Array>
   temporary(): TemporaryQueues
   rules(): Pick<RuleKeeping, 'catalog' | 'intake'>
   isHere(peer: PeerId): boolean
@@ -443,8 +446,8 @@ export class Routing {
   }
 
   #sendToQueue(queue: TopicName, value: Uint8Array, options: PublishOptions, how = { isForced: false }): Sent {
-    const topic = this.#options.topics.own<Uint8Array>(queue, codecOf('bytes'))
-    return { queue, copies: topic.publishWith(value, options, how).then(({ copies }) => copies) }
+    const sender = this.#options.senderTo(queue)
+    return { queue, copies: sender.publishWith(value, options, how).then(({ copies }) => copies) }
   }
 
   *#sendToTemporary(

@@ -63,7 +63,7 @@ export class Patterns {
       name: pattern.name,
       codec,
       subscribe,
-      publisher: refuse,
+      writer: refuse,
       respond: refuse,
       configure: refuse,
       settings: refuse,

@@ -1,19 +1,11 @@
-/** The `Topic` object that applications use. It validates options and encodes values for the publisher. */
+/** The `Topic` object that applications use. `sender.ts` has its methods for publishing. */
 
-import { Wakeup } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
-import { limits } from '../../base/limits.ts'
 import type {
   CodecName,
   Group,
   GroupOptions,
-  Headers,
   Message,
-  Outgoing,
-  PublishManyOptions,
-  PublishManyResult,
-  PublishOptions,
-  Receipt,
   RequestHandler,
   Responder,
   RespondOptions,
@@ -22,27 +14,12 @@ import type {
   Table,
   Topic,
   TopicChange,
-  TopicName,
   TopicSettings,
 } from '../../base/types.ts'
-import {
-  checkFunction,
-  checkNames,
-  checkObject,
-  checkSignal,
-  checkTexts,
-  checkValues,
-  confirmOptionsOf,
-} from '../../base/validate.ts'
-import { type RecordInput, recordPrefix } from '../../base/wire/body.ts'
-import { shown } from '../../base/wire/given.ts'
-import { getOrAdd } from '../../base/wire/maps.ts'
+import { checkFunction, checkNames, checkObject, checkSignal } from '../../base/validate.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Codec } from './codec.ts'
-import { isRemoval } from './compaction-scan.ts'
-import type { Confirm, ConfirmOptions } from './confirm.ts'
-import type { RecordWriter, Sink } from './publisher.ts'
-import type { SchemaGate } from './schema-gate.ts'
+import { Sender, type SenderParts } from './sender.ts'
 import { openTable } from './table.ts'
 
 /** Subscription options for callers inside `node/`. Applications use `SubscribeOptions`. */
@@ -55,177 +32,23 @@ export interface InternalSubscribeOptions extends SubscribeOptions {
   marksEnd?: boolean
 }
 
-/** Receives the results of records that were published together. Consecutive records in a batch share one call. */
-export interface Outcomes {
-  /** Reports `count` confirmed records, starting at position `first`. `receipt` belongs to the first of them. */
-  onDone(first: number, count: number, receipt: Receipt): void
-  onFailed(first: number, count: number, error: unknown): void
-}
-
 export type DeliveredPoint = Pick<Message<unknown>, 'topic' | 'feed' | 'index' | 'offset'>
 
-export interface TopicParts {
-  name: TopicName
-  codec: Codec
-  publisher(): RecordWriter
-  /** Undefined for Grapevine's own records, which no schema may refuse. */
-  gate?: SchemaGate | undefined
-  confirmTimeoutMs: number
-  /** See `Clock.breathe`. */
-  breathe(): Promise<void> | undefined
-  assertOpen(): void
+export interface TopicParts extends SenderParts {
   subscribe(options: InternalSubscribeOptions, codec: Codec): Subscription<unknown>
   group(name: string, options: GroupOptions, codec: Codec): Group<unknown>
   respond(handler: RequestHandler, options: RespondOptions): Responder
   configure(change: TopicChange, codec: CodecName): Promise<TopicSettings>
-  settings(): TopicSettings
   delete(): Promise<void>
   deleteSubscription(name: string): Promise<void>
 }
 
-/** How many bytes `publishMany` queues before it waits: several batches, but well below the queue's limit. */
-const bulkBytes = 4 * limits.batchBytesMax
-const turnRecords = 1_000
-
-const none: PublishOptions = {}
-const unforced = { isForced: false }
-
-export class PublicTopic<T> implements Topic<T> {
-  readonly name: TopicName
+export class PublicTopic<T> extends Sender<T> implements Topic<T> {
   readonly #parts: TopicParts
 
   constructor(parts: TopicParts) {
-    this.name = parts.name
+    super(parts)
     this.#parts = parts
-  }
-
-  publish(value: T, options: PublishOptions = none): Promise<Receipt> {
-    return this.publishWith(value, options, unforced)
-  }
-
-  /** Like `publish`, with the options that applications cannot set. */
-  publishWith(value: T, options: PublishOptions, { isForced }: Pick<Sink, 'isForced'>): Promise<Receipt> {
-    return new Promise((resolve, reject) => {
-      if (options !== none) checkNames('publish', options)
-      const { key, headers } = options
-      const sink = new Single(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), resolve, reject)
-      sink.isForced = isForced
-      const record = this.#recordOf(value, key, headers)
-      if (this.#isGuarded) this.#enqueueIfFits(record, sink).catch(reject)
-      else this.#enqueue(record, sink)
-    })
-  }
-
-  /** Publishes the records as one batch, which is atomic. Returns undefined if they do not fit into one batch. */
-  publishTogether(records: readonly Outgoing<T>[]): Promise<Receipt> | undefined {
-    this.#parts.assertOpen()
-    const { promise, resolve, reject } = Promise.withResolvers<Receipt>()
-    const sink = new Single(confirmOptionsOf(none, this.#parts.confirmTimeoutMs), resolve, reject)
-    const encoded = records.map((record) => this.#outgoing(record))
-    return this.#parts.publisher().enqueueTogether(encoded, sink) ? promise : undefined
-  }
-
-  /** Like calling `publish` for each record, but reports to `outcomes` instead of creating a promise per record. */
-  publishEach(records: readonly Outgoing<T>[], options: PublishOptions, outcomes: Outcomes): void {
-    let sink = new Each(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), outcomes, 0)
-    for (const [at, record] of records.entries()) {
-      try {
-        if (this.#isGuarded) {
-          const own = new Each(sink, outcomes, at)
-          this.#enqueueIfFits(this.#outgoing(record), own).catch((error) => outcomes.onFailed(at, 1, error))
-          sink = new Each(sink, outcomes, at + 1)
-          continue
-        }
-        this.#enqueue(this.#outgoing(record), sink)
-        sink.next++
-      } catch (error) {
-        outcomes.onFailed(at, 1, error)
-        // Start a new sink after the failed record, because a sink's records must be consecutive.
-        sink = new Each(sink, outcomes, at + 1)
-      }
-    }
-  }
-
-  /**
-   * Like `publishEach`, for byte values that share the same headers. Skips the per-record objects and checks. Each
-   * value must be smaller than a batch.
-   */
-  publishAlike(values: readonly Uint8Array[], headers: Headers, options: PublishOptions, outcomes: Outcomes): void {
-    checkTexts({ key: undefined, headers })
-    const prefix = getOrAdd(prefixes, headers, recordPrefix)
-    const publisher = this.#parts.publisher()
-    let sink = new Each(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), outcomes, 0)
-    for (let at = 0; at < values.length; at++) {
-      try {
-        this.#parts.assertOpen()
-        publisher.enqueueValue(prefix, values[at] as Uint8Array, sink, headers)
-        sink.next++
-      } catch (error) {
-        outcomes.onFailed(at, 1, error)
-        sink = new Each(sink, outcomes, at + 1)
-      }
-    }
-  }
-
-  async publishMany(
-    values: Iterable<Outgoing<T>> | AsyncIterable<Outgoing<T>>,
-    options: PublishManyOptions = {},
-  ): Promise<PublishManyResult> {
-    checkNames('publishMany', options)
-    checkValues(values)
-    const bulk = new Bulk(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), options.onProgress)
-    try {
-      if (Symbol.asyncIterator in values) {
-        await this.#addAsTheyCome(bulk, values)
-      } else {
-        // Use a synchronous loop, because `for await` would create a promise for each value.
-        let queued = 0
-        for (const each of values) {
-          let record = this.#outgoing(each)
-          if (this.#isGuarded) record = await this.#fitting(record)
-          if (!this.#offer(bulk, record)) {
-            record = copyOf(record)
-            do await this.#room(bulk)
-            while (!this.#offer(bulk, record))
-          }
-          if (bulk.error !== undefined) break
-          if (++queued % turnRecords > 0) continue
-          const pause = this.#parts.breathe()
-          if (queued > turnRecords && pause === undefined) continue
-          await pause
-          bulk.isFilling = true
-        }
-      }
-    } catch (error) {
-      bulk.error ??= error
-    }
-    bulk.isFilling = false
-    while (bulk.queued > 0) await bulk.changes.next()
-    if (bulk.error !== undefined) throw bulk.error
-    return bulk.result()
-  }
-
-  /**
-   * Publishes the values of an async source. Ends at the first failure, even while the source is waiting for a value.
-   */
-  async #addAsTheyCome(bulk: Bulk, values: AsyncIterable<Outgoing<T>>): Promise<void> {
-    const iterator = values[Symbol.asyncIterator]()
-    const adding = (async () => {
-      for await (const each of { [Symbol.asyncIterator]: () => iterator }) {
-        let record = this.#outgoing(each)
-        if (this.#isGuarded) record = await this.#fitting(record)
-        if (!this.#offer(bulk, record)) {
-          record = copyOf(record)
-          do await this.#room(bulk)
-          while (!this.#offer(bulk, record))
-        }
-        if (bulk.error !== undefined) break
-      }
-    })()
-    await Promise.race([adding, bulk.failed])
-    if (bulk.error === undefined) return
-    // As in `for await`, the error that ends the loop takes precedence over an error of the source's cleanup.
-    iterator.return?.().catch(() => undefined)
   }
 
   subscribe(options: InternalSubscribeOptions = {}): Subscription<T> {
@@ -279,178 +102,9 @@ export class PublicTopic<T> implements Topic<T> {
     this.#parts.assertOpen()
     await this.#parts.deleteSubscription(name)
   }
-
-  get #isGuarded(): boolean {
-    return this.#parts.gate?.guards(this.name) === true
-  }
-
-  /** A tombstone of a compacted topic needs no schema. */
-  #check({ value, key, headers }: RecordInput): Promise<void> | undefined {
-    const { gate, codec, settings } = this.#parts
-    if (key !== undefined && isRemoval(value, codec.name) && settings().compact) return undefined
-    return gate?.check([this.name], value, headers)
-  }
-
-  async #fitting(record: RecordInput): Promise<RecordInput> {
-    const copy = copyOf(record)
-    await this.#check(copy)
-    return copy
-  }
-
-  async #enqueueIfFits(record: RecordInput, sink: Sink): Promise<void> {
-    const copy = copyOf(record)
-    await this.#parts.gate?.pass(
-      this.name,
-      copy.value.length,
-      () => this.#check(copy),
-      async () => this.#enqueue(copy, sink),
-    )
-  }
-
-  /** Resolves when the queue may have space. The caller must check again, because other publishers compete for it. */
-  #room(bulk: Bulk): Promise<void> {
-    bulk.isFilling = false
-    return bulk.queuedBytes >= bulkBytes ? bulk.changes.next() : this.#parts.publisher().room()
-  }
-
-  /** Adds the record, unless the bulk has failed. Returns false if the caller must wait for room and offer it again. */
-  #offer(bulk: Bulk, record: RecordInput): boolean {
-    if (bulk.error !== undefined) return true
-    const writer = this.#parts.publisher()
-    if (bulk.queuedBytes >= bulkBytes || !writer.hasRoom) return false
-    this.#parts.assertOpen()
-    bulk.queuedBytes += writer.enqueue(record, bulk)
-    bulk.queued++
-    return true
-  }
-
-  #enqueue(record: RecordInput, sink: Sink): number {
-    this.#parts.assertOpen()
-    return this.#parts.publisher().enqueue(record, sink)
-  }
-
-  #outgoing(each: Outgoing<T>): RecordInput {
-    if (typeof each === 'object' && each !== null && 'value' in each)
-      return this.#recordOf(each.value, each.key, each.headers)
-    const sentence = `one of the values is ${shown(each)}: publishMany takes objects such as { value, key, headers }`
-    throw new GrapevineError('InvalidOption', sentence, { option: 'values' })
-  }
-
-  #recordOf(value: T, key: string | undefined, headers: Headers | undefined): RecordInput {
-    checkTexts({ key, headers })
-    return { value: this.#parts.codec.encode(value), key, headers }
-  }
-}
-
-/** Caches the `recordPrefix` of a headers object. The object must not be modified afterwards. */
-const prefixes = new WeakMap<Headers, Uint8Array>()
-
-/** Copies a record that cannot be queued yet, because its source may reuse the memory. */
-function copyOf({ value, key, headers }: RecordInput): RecordInput {
-  return { value: new Uint8Array(value), key, headers: headers && { ...headers } }
 }
 
 /** Copies a `Date` in `from`, because the caller could modify it before it is read. */
 function withOwnDate<O extends SubscribeOptions | GroupOptions>(options: O): O {
   return options.from instanceof Date ? { ...options, from: new Date(options.from) } : options
-}
-
-class Single implements Sink {
-  isForced: boolean | undefined = false
-  readonly confirm: Confirm
-  readonly timeoutMs: number
-  readonly #resolve: (receipt: Receipt) => void
-  readonly #reject: (error: unknown) => void
-
-  constructor(confirmOptions: ConfirmOptions, resolve: (receipt: Receipt) => void, reject: (error: unknown) => void) {
-    this.confirm = confirmOptions.confirm
-    this.timeoutMs = confirmOptions.timeoutMs
-    this.#resolve = resolve
-    this.#reject = reject
-  }
-
-  onDone(receipt: Receipt): void {
-    this.#resolve(receipt)
-  }
-
-  onFailed(_count: number, _bytes: number, error: unknown): void {
-    this.#reject(error)
-  }
-}
-
-class Each implements Sink {
-  readonly confirm: Confirm
-  readonly timeoutMs: number
-  readonly #outcomes: Outcomes
-  next: number
-
-  constructor({ confirm, timeoutMs }: ConfirmOptions, outcomes: Outcomes, next: number) {
-    this.confirm = confirm
-    this.timeoutMs = timeoutMs
-    this.#outcomes = outcomes
-    this.next = next
-  }
-
-  onDone(receipt: Receipt, count: number, _bytes: number, from: number): void {
-    this.#outcomes.onDone(from, count, receipt)
-  }
-
-  onFailed(count: number, _bytes: number, error: unknown, from: number): void {
-    this.#outcomes.onFailed(from, count, error)
-  }
-}
-
-/** The sink of `publishMany`. It keeps counters instead of a promise per record. */
-class Bulk implements Sink {
-  /** `publishMany` has never checked the length of a queue, and nothing may refuse the writes of a commit. */
-  readonly isForced = true
-  readonly confirm: Confirm
-  readonly timeoutMs: number
-  readonly #onProgress: ((progress: PublishManyResult) => void) | undefined
-  #published = 0
-  #confirmed = 0
-  #copies = Number.POSITIVE_INFINITY
-  readonly changes = new Wakeup()
-  readonly #failed = Promise.withResolvers<void>()
-  readonly failed = this.#failed.promise
-  queued = 0
-  queuedBytes = 0
-  isFilling = false
-  error: unknown
-
-  constructor(confirmOptions: ConfirmOptions, onProgress: PublishManyOptions['onProgress']) {
-    this.confirm = confirmOptions.confirm
-    this.timeoutMs = confirmOptions.timeoutMs
-    this.#onProgress = onProgress
-  }
-
-  result(): PublishManyResult {
-    return { published: this.#published, confirmed: this.#confirmed, copies: this.#confirmed === 0 ? 0 : this.#copies }
-  }
-
-  onDone({ copies }: Receipt, count: number, bytes: number): void {
-    this.#published += count
-    this.#confirmed += count
-    this.#copies = Math.min(this.#copies, copies)
-    this.#settle(count, bytes)
-  }
-
-  onFailed(count: number, bytes: number, error: unknown): void {
-    if (error instanceof GrapevineError && error.code === 'ConfirmTimeout') this.#published += count
-    this.error ??= error
-    this.#settle(count, bytes)
-  }
-
-  #settle(count: number, bytes: number): void {
-    this.queued -= count
-    this.queuedBytes -= bytes
-    try {
-      this.#onProgress?.(this.result())
-    } catch (error) {
-      // An error in `onProgress` rejects this `publishMany`, and does not affect other publishers in the same batch.
-      this.error ??= error
-    }
-    if (this.error !== undefined) this.#failed.resolve()
-    this.changes.wake()
-  }
 }

@@ -49,6 +49,7 @@ import type { ReplicaPlacement } from './placement.ts'
 import type { RecordWriter } from './publisher.ts'
 import { Publishers } from './publishers.ts'
 import type { SchemaGate } from './schema-gate.ts'
+import { Sender } from './sender.ts'
 import { changed, settingsOf } from './settings.ts'
 import { type OnLimit, StallAlerts } from './stall-alerts.ts'
 import { joinMs, SubscriptionStart } from './subscription-start.ts'
@@ -210,11 +211,10 @@ export class Topics {
       gate,
       name: topic,
       codec,
-      publisher: () => this.writerOf(topic, gate === undefined),
+      writer: () => this.#limited(topic, this.#writerOf(topic), gate === undefined),
       subscribe: (options, its) => this.readers.subscribe(topic, options, its),
       respond: (handler, options) => this.#options.respond(topic, codec, handler, options),
       configure: (change, its) => this.#configure(topic, change, its),
-      settings: () => settingsOf(this.#options.registry.settings(topic)),
       delete: () => this.#options.registry.delete(topic),
       deleteSubscription: (name) => {
         checkName(name)
@@ -223,13 +223,23 @@ export class Topics {
     })
   }
 
+  /** Returns a sender to the writer that `choose` returns at the time of each send. */
+  sender<T>(name: TopicName, codec: Codec, choose: () => RecordWriter, gate?: SchemaGate): Sender<T> {
+    const writer = () => this.#limited(name, choose(), gate === undefined)
+    return new Sender<T>({ ...this.#partsOf(name), name, codec, gate, writer })
+  }
+
+  /** A publish to the topic of a queue must reach that queue, even if the queue is on a log. */
+  #writerOf(topic: TopicName): RecordWriter {
+    return this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
+  }
+
   isFull(topic: TopicName): boolean {
     return this.#options.placement.isFull(topic)
   }
 
   /** An application's `publishMany` passes a queue's length limit, but not the size limit of the peer. */
-  writerOf(topic: TopicName, isInternal = true): RecordWriter {
-    const writer = this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
+  #limited(topic: TopicName, writer: RecordWriter, isInternal = true): RecordWriter {
     const refusal = this.#options.refusalOf(topic)
     if (refusal !== undefined) return new FullWriter(writer, refusal, isInternal)
     if (!this.isFull(topic)) return writer
@@ -243,6 +253,7 @@ export class Topics {
     return {
       confirmTimeoutMs: this.#options.confirmTimeoutMs,
       breathe: () => this.#options.clock.breathe(),
+      settings: () => settingsOf(this.#options.registry.settings(topic)),
       assertOpen: () => this.#assertOpen(),
       group: (name: string, options: GroupOptions, its: Codec) => this.#options.group(topic, name, options, its),
     }
@@ -265,7 +276,7 @@ export class Topics {
   /** Publishes an encoded record. Unlike `publish`, it also works while the peer drains. */
   append(topic: TopicName, record: RecordInput, confirmOptions: ConfirmOptions): Promise<Receipt> {
     if (this.state === 'closing' || this.state === 'closed') return Promise.reject(closedError())
-    return this.publishers.write(topic, record, confirmOptions, this.writerOf(topic))
+    return this.publishers.write(topic, record, confirmOptions, this.#limited(topic, this.#writerOf(topic)))
   }
 
   latest(topic: TopicName, ended?: Promise<void>): ReturnType<SubscriptionStart['latest']> {

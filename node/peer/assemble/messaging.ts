@@ -139,6 +139,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     ...shared,
     policies,
     registry: entries,
+    senderTo: (queue) => queues.engines.senderTo(queue),
     temporary: () => temporary,
     rules: () => queues.rules,
     registryFetched,

@@ -72,7 +72,7 @@ function room({ breathe }: { breathe?: () => Promise<void> | undefined } = {}) {
   const topic = new PublicTopic<Uint8Array>({
     name,
     codec: codecOf('bytes'),
-    publisher: () => publisher,
+    writer: () => publisher,
     confirmTimeoutMs: 1000,
     breathe: breathe ?? (() => clock.breathe()),
     assertOpen: () => {},
