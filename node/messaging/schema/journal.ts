@@ -11,20 +11,20 @@ import type { TopicName } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
 import type { Appender } from '../log/access/appender.ts'
-import type { Partition } from '../log/replica/partition.ts'
-import type { Logs } from '../log-api/logs.ts'
+import type { LogContext } from '../log/context.ts'
+import type { Replica } from '../log/contract.ts'
 import { Catalog, type Change } from './catalog.ts'
 import { refused } from './errors.ts'
 
 export interface JournalParts {
-  readonly logs: Logs
+  readonly logs: LogContext
   /** Resolves when this peer's registry has what the registries of the connected peers have. */
   refreshRegistry(): Promise<void> | undefined
 }
 
 /** This peer's reading of one log. A deleted or recovered log is read anew. */
 interface Reading {
-  readonly partition: Partition
+  readonly partition: Replica
   readonly rewinds: number
   readonly catalog: Catalog
   readonly stop: () => void
@@ -152,7 +152,7 @@ export class Journal {
     return isConfirmed
   }
 
-  #begin(partition: Partition): Reading {
+  #begin(partition: Replica): Reading {
     const { logs } = this.#parts
     this.#forget()
     const stop = logs.onChange(partition.topic, () => {
@@ -173,10 +173,10 @@ export class Journal {
   /** Applies the committed records. Calls may overlap. Resolves with false if a record cannot be read. */
   async #read(reading: Reading): Promise<boolean> {
     const { partition } = reading
-    while (reading.next < partition.stored.chain.committedEnd) {
+    while (reading.next < partition.committedEnd) {
       const part = await partition.read(reading.next)
       if (part === undefined) return false
-      const { committedEnd } = partition.stored.chain
+      const { committedEnd } = partition
       for (let at = part.indexFrom(reading.next); at < part.count && part.offsetOf(at) < committedEnd; at++)
         this.#apply(reading, part.records.value(at))
       reading.next = Math.max(reading.next, Math.min(part.next, committedEnd))

@@ -13,6 +13,7 @@ import { operatingErrors } from '../../../base/tasks.ts'
 import type { LogReadOptions, TopicName } from '../../../base/types.ts'
 import { isMajority } from '../consensus/majority.ts'
 import { peerOf } from '../consensus/replica-id.ts'
+import type { Replica } from '../contract.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { LogPart } from '../state/log-part.ts'
@@ -48,9 +49,9 @@ export class Reads {
   /**
    * Resolves when the local replica has every record that this peer knows to be committed. Rejects with `ReadTimeout`.
    */
-  async catchUp(partition: Partition, timeoutMs: number): Promise<void> {
+  async catchUp(partition: Replica, timeoutMs: number): Promise<void> {
     await this.#compare(partition, timeoutMs)
-    const has = () => partition.stored.chain.committedEnd
+    const has = () => partition.committedEnd
     // A large log can take long to fetch, so the timeout restarts whenever the replica makes progress.
     for (let before = has(); has() < this.endOf(partition); before = has()) {
       await this.#nextChange(partition, () => has() !== before || has() >= this.endOf(partition), timeoutMs)
@@ -59,7 +60,7 @@ export class Reads {
   }
 
   /** Converts a reader's `from` option to an offset. Rejects with `ReadTimeout`. */
-  async startOf(partition: Partition, from: LogReadOptions['from']): Promise<number> {
+  async startOf(partition: Replica, from: LogReadOptions['from']): Promise<number> {
     if (from === 'earliest') return partition.start
     if (typeof from === 'number') return from
     if (!(from instanceof Date)) {
@@ -70,10 +71,10 @@ export class Reads {
     if (partition.stored.hasBlocks) {
       const found = await findByTime(partition, from.getTime())
       if (found === undefined) throw this.failure(partition)
-      return found?.offset ?? partition.stored.chain.committedEnd
+      return found?.offset ?? partition.committedEnd
     }
     // Without blocks, all times come from leaders and never decrease.
-    let [low, high] = [partition.start, partition.stored.chain.committedEnd]
+    let [low, high] = [partition.start, partition.committedEnd]
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
       if (timeIn(await partition.read(middle), middle) < from.getTime()) low = middle + 1
@@ -83,7 +84,7 @@ export class Reads {
   }
 
   /** Creates the error for a read whose records did not arrive. */
-  failure(partition: Partition): GrapevineError {
+  failure(partition: Replica): GrapevineError {
     const { waits, entries, leaders } = this.#logs
     if (waits.isClosed) return closedError()
     const log = entries.ofTopic(partition.topic)?.name
@@ -99,7 +100,7 @@ export class Reads {
   endOf(partition: Partition): number {
     const known = this.#known.get(partition.topic)
     const end = known?.recoveryEpoch === partition.recoveryEpoch ? known.end : 0
-    return Math.max(end, partition.stored.chain.committedEnd)
+    return Math.max(end, partition.committedEnd)
   }
 
   /** Asks the leader for the end of the log. This happens once after a replica is opened. */
@@ -137,7 +138,7 @@ export class Reads {
     this.#compared.add(partition)
   }
 
-  async #nextChange({ topic }: Partition, isDone: () => boolean, timeoutMs: number): Promise<void> {
+  async #nextChange({ topic }: Replica, isDone: () => boolean, timeoutMs: number): Promise<void> {
     const { clock, waits } = this.#logs
     const isEnded = () => waits.isClosed || this.#logs.partition(topic) === undefined
     if (isEnded()) return

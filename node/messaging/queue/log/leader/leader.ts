@@ -1,6 +1,6 @@
 /**
  * Runs one queue, for one period in which this peer leads the queue's log. Inputs change the state within `act`, which
- * then decides. The state runs ahead of the log, so no answer leaves before the progress store has committed what it rests on.
+ * then decides. The state runs ahead of the log, so no answer leaves before the store has committed what it rests on.
  *
  * - `queue-state.ts` holds and stores the state, and `loans.ts` moves one message through it.
  * - `sends.ts` admits messages. `dispatcher.ts` delivers them to the consumers of `consumer-registry.ts`.

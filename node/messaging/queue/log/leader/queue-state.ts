@@ -1,6 +1,6 @@
 /**
  * The state of a queue on its leader: the index of its messages, and a note for each message that was delivered. Every
- * change goes through this class, which stores it with the queue's progress store. The register `loans/FIRST` has the notes of
+ * change goes through this class, which stores it with the progress. The register `loans/FIRST` has the notes of
  * one page of the index, and the register `queue` has the facts about the whole queue. Both are JSON.
  */
 
