@@ -6,7 +6,13 @@ import type { ReplicatedLogs } from './replicated-logs.ts'
 type Ports = 'me' | 'run' | 'clock' | 'steady' | 'random' | 'topics' | 'friends' | 'isClosed'
 type Liveness = 'authority' | 'hearsMajority' | 'isThere' | 'hasLost' | 'runOf' | 'silentMs'
 type Lookups = 'entries' | 'naming' | 'backlogs' | 'view' | 'leaderOf' | 'votersOf'
-type Access = 'blocks' | 'reads' | 'copies' | 'registers'
+type Access = 'blocks' | 'copies' | 'registers'
 
-export type LogContext<R extends Replica = Replica> = ReplicatedLog<R> &
-  Pick<ReplicatedLogs, Ports | Liveness | Lookups | Access>
+export interface LogContext<R extends Replica = Replica>
+  extends ReplicatedLog<R>,
+    Pick<ReplicatedLogs, Ports | Liveness | Lookups | Access> {
+  readonly reads: Pick<ReplicatedLogs['reads'], 'onCommitted'> & {
+    catchUp(replica: R, timeoutMs: number): Promise<void>
+    failure(replica: R): Error
+  }
+}

@@ -47,8 +47,9 @@ export interface Replica {
   readonly end: number
   /** The committed records from this offset on wait for an open transaction. */
   readonly stableEnd: number
-  /** Grows when a forced recovery has discarded committed records. State that was built from them is then void. */
+  /** A forced recovery raises `recoveryEpoch`. If it discards committed records, `rewinds` grows too. */
   readonly rewinds: { readonly length: number }
+  readonly recoveryEpoch: number
   readonly registers: Pick<Registers, 'get' | 'names' | 'committed' | 'committedNames' | 'size' | 'version'>
   /** Reads the next committed records, without markers and aborted records. Undefined if none can be read now. */
   read(offset: number, end?: number): Promise<LogPart | undefined>

@@ -13,7 +13,6 @@ import { operatingErrors } from '../../../base/tasks.ts'
 import type { LogReadOptions, TopicName } from '../../../base/types.ts'
 import { isMajority } from '../consensus/majority.ts'
 import { peerOf } from '../consensus/replica-id.ts'
-import type { Replica } from '../contract.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { LogPart } from '../state/log-part.ts'
@@ -49,9 +48,9 @@ export class Reads {
   /**
    * Resolves when the local replica has every record that this peer knows to be committed. Rejects with `ReadTimeout`.
    */
-  async catchUp(partition: Replica, timeoutMs: number): Promise<void> {
+  async catchUp(partition: Partition, timeoutMs: number): Promise<void> {
     await this.#compare(partition, timeoutMs)
-    const has = () => partition.committedEnd
+    const has = () => partition.stored.chain.committedEnd
     // A large log can take long to fetch, so the timeout restarts whenever the replica makes progress.
     for (let before = has(); has() < this.endOf(partition); before = has()) {
       await this.#nextChange(partition, () => has() !== before || has() >= this.endOf(partition), timeoutMs)
@@ -60,7 +59,7 @@ export class Reads {
   }
 
   /** Converts a reader's `from` option to an offset. Rejects with `ReadTimeout`. */
-  async startOf(partition: Replica, from: LogReadOptions['from']): Promise<number> {
+  async startOf(partition: Partition, from: LogReadOptions['from']): Promise<number> {
     if (from === 'earliest') return partition.start
     if (typeof from === 'number') return from
     if (!(from instanceof Date)) {
@@ -71,10 +70,10 @@ export class Reads {
     if (partition.stored.hasBlocks) {
       const found = await findByTime(partition, from.getTime())
       if (found === undefined) throw this.failure(partition)
-      return found?.offset ?? partition.committedEnd
+      return found?.offset ?? partition.stored.chain.committedEnd
     }
     // Without blocks, all times come from leaders and never decrease.
-    let [low, high] = [partition.start, partition.committedEnd]
+    let [low, high] = [partition.start, partition.stored.chain.committedEnd]
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
       if (timeIn(await partition.read(middle), middle) < from.getTime()) low = middle + 1
@@ -84,7 +83,7 @@ export class Reads {
   }
 
   /** Creates the error for a read whose records did not arrive. */
-  failure(partition: Replica): GrapevineError {
+  failure(partition: Partition): GrapevineError {
     const { waits, entries, leaders } = this.#logs
     if (waits.isClosed) return closedError()
     const log = entries.ofTopic(partition.topic)?.name
@@ -100,7 +99,7 @@ export class Reads {
   endOf(partition: Partition): number {
     const known = this.#known.get(partition.topic)
     const end = known?.recoveryEpoch === partition.recoveryEpoch ? known.end : 0
-    return Math.max(end, partition.committedEnd)
+    return Math.max(end, partition.stored.chain.committedEnd)
   }
 
   /** Asks the leader for the end of the log. This happens once after a replica is opened. */
@@ -138,7 +137,7 @@ export class Reads {
     this.#compared.add(partition)
   }
 
-  async #nextChange({ topic }: Replica, isDone: () => boolean, timeoutMs: number): Promise<void> {
+  async #nextChange({ topic }: Partition, isDone: () => boolean, timeoutMs: number): Promise<void> {
     const { clock, waits } = this.#logs
     const isEnded = () => waits.isClosed || this.#logs.partition(topic) === undefined
     if (isEnded()) return
