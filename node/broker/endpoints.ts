@@ -7,7 +7,7 @@ import { z } from 'zod'
 import type { PeerId } from '../base/types.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
 import { type EntryKind, invalidValue, parseValue } from '../cluster/registry/kind.ts'
-import type { Registry } from '../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../cluster/registry/registry.ts'
 import type { Presence } from '../network/presence/presence.ts'
 
 const prefix = 'endpoint/'
@@ -30,14 +30,12 @@ export interface Endpoint {
   readonly isRunning: boolean
 }
 
-export interface EndpointsOptions {
+export interface EndpointsOptions extends Pick<RegistrySync, 'tell'> {
   readonly me: PeerId
   readonly registry: Registry
   readonly presence: Presence
   /** Whether the peer seems to be running. */
   isRunning(peer: PeerId): boolean
-  /** Sends the entry to the connected peers, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
 }
 
 export class Endpoints {

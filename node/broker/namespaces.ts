@@ -8,9 +8,8 @@ import { GrapevineError } from '../base/errors.ts'
 import type { NamespaceSummary, Namespaces, Quota } from '../base/types.ts'
 import { checkNamespace, checkObject, checkOptions } from '../base/validate.ts'
 import { defaultNamespace, namespaceOf } from '../base/wire/namespace.ts'
-import type { Entry } from '../cluster/registry/entry.ts'
 import { type EntryKind, invalidName } from '../cluster/registry/kind.ts'
-import type { Registry } from '../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../cluster/registry/registry.ts'
 import type { Subjects } from '../messaging/subject/subjects.ts'
 import { type Content, type ContentParts, contentsOf } from './namespace-contents.ts'
 import { quotaChange, quotaOf, quotaOptions } from './quotas.ts'
@@ -29,11 +28,9 @@ const namespaceChange = quotaChange.extend({
 })
 const deleteOptions = z.strictObject({ force: z.boolean().default(false).describe('takes true or false') })
 
-export interface NamespaceParts extends ContentParts {
+export interface NamespaceParts extends ContentParts, Pick<RegistrySync, 'tell'> {
   readonly entries: Registry
   readonly subjects: Subjects
-  /** Sends the entry to the connected peers, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
 }
 
 export class MeshNamespaces implements Namespaces {

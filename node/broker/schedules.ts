@@ -9,9 +9,8 @@ import { scheduleHeaders, sendHeaders } from '../base/message/headers.ts'
 import type { Timer } from '../base/ports.ts'
 import type { TopicName } from '../base/types.ts'
 import { schedulesTopic } from '../base/wire/topic.ts'
-import type { Entry } from '../cluster/registry/entry.ts'
 import type { EntryKind } from '../cluster/registry/kind.ts'
-import type { Registry } from '../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../cluster/registry/registry.ts'
 import { Consumer } from '../messaging/group/delivery/consumer.ts'
 import type { DeliveredRecord } from '../messaging/group/delivery/delivered-record.ts'
 import type { Member } from '../messaging/group/member.ts'
@@ -31,13 +30,11 @@ import { commit } from './transaction.ts'
 /** The entry `schedule/ID` marks a schedule as cancelled. It is removed when the schedule's record is next due. */
 export const cancelledScheduleKind: EntryKind = { prefix: 'schedule/', isRemoval: (value) => value === '' }
 
-export interface SchedulerOptions {
+export interface SchedulerOptions extends Pick<RegistrySync, 'tell'> {
   parts: BrokerParts
   registry: Registry
   /** Whether any peer stores the queue of scheduled messages. */
   isUsed(): boolean
-  /** Sends the entry to the connected peers, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
 }
 
 export class Scheduler {

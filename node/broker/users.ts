@@ -6,9 +6,8 @@ import type { Clock, Random } from '../base/ports.ts'
 import type { PasswordOptions, PeerId, Quota, Rights, UserOptions, UserSummary, Users } from '../base/types.ts'
 import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../base/validate.ts'
 import { NamePattern } from '../base/wire/name-pattern.ts'
-import type { Entry } from '../cluster/registry/entry.ts'
-import type { Registry, WriteOptions } from '../cluster/registry/registry.ts'
-import { type Account, Accounts } from './accounts.ts'
+import type { RegistrySync, WriteOptions } from '../cluster/registry/registry.ts'
+import { type Account, Accounts, type AccountsOptions } from './accounts.ts'
 import { type Acl, aclEntryNameOf } from './acls.ts'
 import { type PasswordHash, PasswordHasher, type ScramHash, type ScramKeys, scramHashes } from './passwords.ts'
 import { changedQuota, type quotaChange, quotaEntries, quotaOf, quotaOptions, quotasIn } from './quotas.ts'
@@ -24,14 +23,11 @@ import {
   userEntries,
 } from './user-entries.ts'
 
-export interface MeshUsersOptions {
-  registry: Registry
+export interface MeshUsersOptions
+  extends Pick<RegistrySync, 'tell'>,
+    Pick<AccountsOptions, 'registry' | 'registryFetched'> {
   random: Random
   clock: Clock
-  /** Sends the entry to the connected peers, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
-  /** Resolves when this peer has fetched the registry from the cluster that it is joining. */
-  registryFetched(): Promise<void>
   /** Lists the members of earlier releases, which ignore ACLs. */
   outdated(): PeerId[]
 }

@@ -29,6 +29,13 @@ import { type EntryKind, EntryKinds } from './kind.ts'
 import { StoredEntries } from './stored.ts'
 import { EntryTable } from './table.ts'
 
+export interface RegistrySync {
+  /** Sends the entry to the connected peers, and resolves when they have it. */
+  tell(entry: Entry): Promise<void>
+  /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
+  registryFetched(): Promise<void>
+}
+
 export interface RegistryOptions extends AlertOptions {
   key: SigningKey
   state: StateDb

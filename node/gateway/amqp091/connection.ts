@@ -12,6 +12,7 @@ import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
 import { Confirms } from '../kit/confirms.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import type { ConversationParts } from '../kit/listener.ts'
 import type { Login, Logins } from '../kit/login.ts'
 import { ByteReader } from './bytes.ts'
 import { Channel } from './channel.ts'
@@ -44,12 +45,6 @@ const capabilities = {
   direct_reply_to: true,
 }
 
-export interface ConnectionParts {
-  client: ClientConnection
-  broker: Broker
-  logins: Logins
-}
-
 export class Connection implements Session, Conversation {
   readonly #client: ClientConnection
   readonly #logins: Logins
@@ -74,7 +69,7 @@ export class Connection implements Session, Conversation {
   /** Set once the client has sent `connection.close`. Resolves when the reply has been sent. */
   #leaving: Promise<void> | undefined
 
-  constructor({ client, broker, logins }: ConnectionParts) {
+  constructor({ client, broker, logins }: ConversationParts) {
     this.#client = client
     this.#logins = logins
     this.#broker = broker

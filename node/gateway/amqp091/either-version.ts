@@ -6,22 +6,23 @@
 import type { ChannelInfo, ConsumerInfo } from '../../broker/connections.ts'
 import type { Shortage } from '../../broker/pressure.ts'
 import type { Conversation, ConversationStatus } from '../kit/connection.ts'
+import type { ConversationParts } from '../kit/listener.ts'
 import { Steps } from '../kit/steps.ts'
-import { Connection, type ConnectionParts } from './connection.ts'
+import { Connection } from './connection.ts'
 
 /** The two headers of AMQP 1.0, without and with SASL. */
 const newerHeaders = ['AMQP\0\x01\0\0', 'AMQP\x03\x01\0\0']
 const headerBytes = 8
 
 export class EitherVersion implements Required<Conversation> {
-  readonly #parts: ConnectionParts
+  readonly #parts: ConversationParts
   #chosen: Conversation | undefined
   /** The beginning of a header that could still belong to either version. */
   #beginning: Buffer | undefined
   /** Holds the client's input while the code for 1.0 loads. */
   #loading: Steps | undefined
 
-  constructor(parts: ConnectionParts) {
+  constructor(parts: ConversationParts) {
     this.#parts = parts
   }
 

@@ -7,12 +7,12 @@
 import { limits } from '../../base/limits.ts'
 import { version } from '../../base/version.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
-import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { JmsError } from '../jms/errors.ts'
-import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import type { Conversation, ConversationStatus } from '../kit/connection.ts'
 import { namespaceOfHost } from '../kit/host.ts'
-import type { Login, Logins } from '../kit/login.ts'
+import type { ConversationParts } from '../kit/listener.ts'
+import type { Login } from '../kit/login.ts'
 import { Steps } from '../kit/steps.ts'
 import { errorValueOf, type Fields } from './composites.ts'
 import { Container } from './container.ts'
@@ -25,14 +25,8 @@ const soleConnection = 'sole-connection-for-container'
 const offered = ['ANONYMOUS-RELAY', 'DELAYED_DELIVERY', 'SHARED-SUBS', soleConnection]
 const properties = { product: 'Grapevine', version, 'queue-prefix': 'queue://', 'topic-prefix': 'topic://' }
 
-export interface ConnectionParts {
-  client: ClientConnection
-  broker: Broker
-  logins: Logins
-}
-
 export class Connection implements Conversation {
-  readonly #parts: ConnectionParts
+  readonly #parts: ConversationParts
   readonly #reader: FrameReader
   readonly #writer: FrameWriter
   readonly #steps: Steps
@@ -44,7 +38,7 @@ export class Connection implements Conversation {
   #container: Container | undefined
   #about: Pick<ConversationStatus, 'namespace' | 'client'> = { namespace: defaultNamespace, client: {} }
 
-  constructor(parts: ConnectionParts) {
+  constructor(parts: ConversationParts) {
     const { client, logins } = parts
     this.#parts = parts
     this.#writer = new FrameWriter(client.outbox)

@@ -12,6 +12,7 @@ import type { Broker, Timer } from '../contract.ts'
 import { Served } from '../served.ts'
 import { PeerBudget } from './budget.ts'
 import { ClientConnection, type Conversation, closingReason } from './connection.ts'
+import type { Logins } from './login.ts'
 import { Pending } from './pending.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
 
@@ -34,6 +35,12 @@ export interface ListenerOptions {
   converse(connection: ClientConnection): Conversation
   /** Puts a layer between each socket and its conversation. See `websocket.ts`. */
   wrap?(stream: ByteStream): ByteStream
+}
+
+export interface ConversationParts {
+  client: ClientConnection
+  broker: Broker
+  logins: Logins
 }
 
 export interface OpenServer extends AsyncDisposable {

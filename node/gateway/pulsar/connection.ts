@@ -6,8 +6,7 @@ import { limits } from '../../base/limits.ts'
 import { version } from '../../base/version.ts'
 import { WireError } from '../../base/wire/error.ts'
 import type { Long } from '../../base/wire/pulsar-fields.ts'
-import type { Broker } from '../contract.ts'
-import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
+import type { Conversation, ConversationStatus } from '../kit/connection.ts'
 import type { Logins } from '../kit/login.ts'
 import { type ErrorCode, PulsarError } from './errors.ts'
 import { FrameReader } from './frame-reader.ts'
@@ -18,14 +17,9 @@ import { unrequested } from './producer.ts'
 import { requestHandlers } from './requests.ts'
 import { failureOf, type Session } from './session.ts'
 import { Topics } from './topics.ts'
-import type { Transactions } from './transactions.ts'
 
-export interface ConnectionParts {
-  readonly client: ClientConnection
-  readonly broker: Broker
+export interface ConnectionParts extends Pick<Session, 'client' | 'broker' | 'transactions' | 'messageBytesMax'> {
   readonly logins: Logins
-  readonly transactions: Transactions
-  readonly messageBytesMax: number
 }
 
 const protocolVersion = 21

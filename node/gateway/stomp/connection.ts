@@ -4,13 +4,12 @@ import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { version as release } from '../../base/version.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
-import type { Broker } from '../contract.ts'
 import { openJmsClient } from '../jms/client.ts'
 import { jmsErrorOf } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
-import type { ClientConnection, Conversation, ConversationStatus, Heartbeat } from '../kit/connection.ts'
+import type { Conversation, ConversationStatus, Heartbeat } from '../kit/connection.ts'
 import { namespaceOfHost } from '../kit/host.ts'
-import type { Logins } from '../kit/login.ts'
+import type { ConversationParts } from '../kit/listener.ts'
 import { Steps } from '../kit/steps.ts'
 import {
   encodeFrame,
@@ -25,16 +24,10 @@ import { Replies } from './replies.ts'
 import { Session } from './session.ts'
 import type { Output } from './subscription.ts'
 
-export interface ConnectionParts {
-  client: ClientConnection
-  broker: Broker
-  logins: Logins
-}
-
 const lineBreak = Buffer.from('\n')
 
 export class Connection implements Conversation, Output {
-  readonly #parts: ConnectionParts
+  readonly #parts: ConversationParts
   readonly #frames: FrameReader
   readonly #steps: Steps
   readonly #replies: Replies
@@ -47,7 +40,7 @@ export class Connection implements Conversation, Output {
   #jms: JmsClient | undefined
   #session: Session | undefined
 
-  constructor(parts: ConnectionParts) {
+  constructor(parts: ConversationParts) {
     const { budget } = parts.client
     this.#parts = parts
     this.#steps = new Steps(budget, (error) => this.#fail(error))

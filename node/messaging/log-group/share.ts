@@ -19,16 +19,13 @@ import { Borrower, type Loan } from '../log-sharing/borrower.ts'
 import type { Position, SharingMode } from '../log-sharing/calls.ts'
 import { openIn } from '../log-sharing/held.ts'
 import type { SharingContext } from '../log-sharing/sharing.ts'
-import type { DeliverySource, LogDelivery } from './holding.ts'
+import type { DeliverySource, HoldingOptions, LogDelivery } from './holding.ts'
 import type { OpenRecord } from './window.ts'
 
-export interface SharedMemberOptions {
+export interface SharedMemberOptions extends Pick<HoldingOptions, 'group' | 'leaseMs' | 'maxReceives'> {
   readonly logs: SharingContext
-  readonly group: string
   readonly mode: SharingMode
   readonly start: Position
-  readonly leaseMs: number
-  readonly maxReceives: number
   readonly concurrency: number
   /** Returns the log's current partitions. */
   topics(): readonly TopicName[]

@@ -20,7 +20,7 @@ import type { Members } from '../../cluster/members/members.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { FirstSync } from '../../cluster/registry/first-sync.ts'
 import { type QueueRegistry, queueSettingOf } from '../../cluster/registry/queues.ts'
-import type { Registry } from '../../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import { deletionOf } from '../../cluster/registry/topics.ts'
 import { controlOf } from '../group/control-topic.ts'
 import type { Groups } from '../group/groups.ts'
@@ -39,7 +39,7 @@ import { Reach } from './reach.ts'
 import { noRules } from './rules.ts'
 import { Usage } from './usage.ts'
 
-export interface RuleKeepingOptions {
+export interface RuleKeepingOptions extends Pick<RegistrySync, 'tell'> {
   me: PeerId
   queues: Queues
   groups: Groups
@@ -55,7 +55,6 @@ export interface RuleKeepingOptions {
   steady: Clock
   random: Random
   isHere(peer: PeerId): boolean
-  tell(entry: Entry): Promise<void>
   refreshRegistry(): Promise<void>
   firstSync: FirstSync
   onDead: IntakeOptions['onDead']

@@ -10,9 +10,7 @@ import type { Entry } from '../../cluster/registry/entry.ts'
 import type { EntryKind } from '../../cluster/registry/kind.ts'
 import type { RuleKeepingOptions } from './rule-keeping.ts'
 
-export interface SoleConsumersOptions extends Pick<RuleKeepingOptions, 'me' | 'registry' | 'race' | 'isHere'> {
-  /** Sends a registry entry to the friends of this peer, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
+export interface SoleConsumersOptions extends Pick<RuleKeepingOptions, 'me' | 'registry' | 'race' | 'isHere' | 'tell'> {
   /**
    * Called when this peer loses the queue. That happens if another peer also acquired the queue during a network
    * partition, and that peer's registry entry wins.

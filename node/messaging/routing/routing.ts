@@ -9,7 +9,6 @@
 import { GrapevineError } from '../../base/errors.ts'
 import { routingHeaders } from '../../base/message/headers.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
-import type { Clock } from '../../base/ports.ts'
 import type {
   Exchange,
   ExchangeOptions,
@@ -27,13 +26,12 @@ import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Work } from '../../base/wire/work.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
-import type { Registry } from '../../cluster/registry/registry.ts'
+import type { RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import { headersOf, headersToResend } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
-import type { Policies } from '../queue/policies.ts'
 import type { Bindings } from '../queue/queue.ts'
-import type { RuleKeeping } from '../queue/rule-keeping.ts'
+import type { RuleKeeping, RuleKeepingOptions } from '../queue/rule-keeping.ts'
 import type { TemporaryQueue } from '../queue/temporary/queue.ts'
 import { refusedError, type TemporaryQueues } from '../queue/temporary/queues.ts'
 import type { TemporarySendOptions } from '../queue/temporary/shared-queue.ts'
@@ -65,21 +63,14 @@ import {
 import { RoutingTable } from './table.ts'
 import { TemporaryBindings } from './temporary-bindings.ts'
 
-export interface RoutingOptions {
-  me: PeerId
-  registry: Registry
+export interface RoutingOptions
+  extends RegistrySync,
+    Pick<RuleKeepingOptions, 'me' | 'registry' | 'policies' | 'clock' | 'isHere'> {
   topicRegistry: TopicRegistry
   topics: Topics
-  policies: Policies
-  clock: Clock
   senderTo(queue: TopicName): Sender<Uint8Array>
   temporary(): TemporaryQueues
   rules(): Pick<RuleKeeping, 'catalog' | 'intake'>
-  isHere(peer: PeerId): boolean
-  /** Sends the entry to the connected peers, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
-  /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
-  registryFetched(): Promise<void>
 }
 
 const stored = ['stored'] as const

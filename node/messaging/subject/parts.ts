@@ -4,8 +4,7 @@ import type { Clock, Random } from '../../base/ports.ts'
 import type { Headers, PeerId, TopicName } from '../../base/types.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
-import type { Entry } from '../../cluster/registry/entry.ts'
-import type { Registry } from '../../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
@@ -25,7 +24,7 @@ export interface Publication {
   readonly dedupId?: string | undefined
 }
 
-export interface SubjectParts {
+export interface SubjectParts extends RegistrySync {
   readonly me: PeerId
   readonly clock: Clock
   readonly random: Random
@@ -43,10 +42,6 @@ export interface SubjectParts {
   /** The memory that an in-memory peer may use for records. Undefined for a peer with a disk. */
   readonly bytesMax: number | undefined
   readonly onLimit: OnLimit
-  /** Sends the entry to the connected peers, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
-  /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
-  registryFetched(): Promise<void>
   /** Publishes a message, and resolves when it is confirmed. A callback, because the broker is built on this module. */
   publish(namespace: string, publication: Publication, body: Uint8Array): Promise<void>
   /** Whether the user's account is known, and lacks the permission to publish to the subject. */

@@ -13,14 +13,11 @@ import type { Readers } from './readers.ts'
 import type { RetainedValues } from './retained.ts'
 import type { StoredSession } from './session-table.ts'
 import type { Space } from './space.ts'
-import type { Progress, SubjectSink } from './subscriber.ts'
-import { SubjectSubscription } from './subscription.ts'
+import type { Progress } from './subscriber.ts'
+import { SubjectSubscription, type SubscriptionParts } from './subscription.ts'
 
-export interface ReadingParts {
+export interface ReadingParts extends Pick<SubscriptionParts, 'readers' | 'sink' | 'mayRead'> {
   space: Space
-  readers: Readers
-  sink: SubjectSink
-  mayRead(name: string): boolean
   resumed: StoredSession | undefined
   /** Needed if a filter of the resumed session owes retained values. */
   retained: RetainedValues | undefined

@@ -5,15 +5,13 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import type { StateDb, Timer } from '../../base/ports.ts'
 import { diskErrors, expecting, operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { PeerId, TopicName, TopicStatus } from '../../base/types.ts'
 import { passingKindOf } from '../../base/wire/topic.ts'
-import type { Members } from '../../cluster/members/members.ts'
 import { parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Presence } from '../../network/presence/presence.ts'
-import type { Sync } from '../../network/sync/sync.ts'
 import { everyPaced } from '../../storage/feed/paced.ts'
 import type { Store } from '../../storage/store/store.ts'
 import type { RetentionRule, TopicLog } from '../../storage/store/topic-log.ts'
@@ -28,16 +26,12 @@ export type CarryReason = TopicStatus['because'][number]
 
 export interface ReplicaPlacementOptions
   extends Pick<RetentionOptions, 'isRefusing' | 'onFull'>,
-    Pick<UnsentOptions, 'neverDrop' | 'joining' | 'onUnsentRemoved'> {
-  me: PeerId
+    Pick<UnsentOptions, 'me' | 'sync' | 'members' | 'clock' | 'neverDrop' | 'joining' | 'onUnsentRemoved'> {
   store: Store
-  sync: Sync
   presence: Presence
-  members: Members
   friends: Friends
   zoneCopy: ZoneCopy
   registry: Pick<TopicRegistry, 'deletedAt' | 'isDeleted' | 'settings' | 'use'>
-  clock: Clock
   keep: number
   /** Returns the peers on which an operator has placed a partition of a log. */
   placedOf(topic: TopicName): readonly PeerId[] | undefined

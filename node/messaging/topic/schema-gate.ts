@@ -10,9 +10,8 @@ import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Headers, TopicName } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
-import type { Entry } from '../../cluster/registry/entry.ts'
 import { type EntryKind, invalidName } from '../../cluster/registry/kind.ts'
-import type { Registry } from '../../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 
 const prefix = 'schema/'
 
@@ -36,9 +35,8 @@ export interface SchemaJudge {
   violationOf(subject: string, value: Uint8Array, version?: number): Promise<Violation | undefined>
 }
 
-export interface SchemaGateOptions {
+export interface SchemaGateOptions extends Pick<RegistrySync, 'tell'> {
   readonly registry: Registry
-  tell(entry: Entry): Promise<void>
   judgeOf(namespace: string): Promise<SchemaJudge>
 }
 

@@ -6,7 +6,7 @@
 import { sleep } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, Meter, Random, StateDb } from '../../base/ports.ts'
+import type { Meter, Random, StateDb } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type {
   CodecName,
@@ -27,13 +27,10 @@ import type { RecordInput } from '../../base/wire/body.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Joining } from '../../cluster/members/joining.ts'
-import type { Members } from '../../cluster/members/members.ts'
 import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import { type Deletion, parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Friends } from '../../network/friends/friends.ts'
-import type { Presence } from '../../network/presence/presence.ts'
-import type { Sync } from '../../network/sync/sync.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
 import { everyPaced } from '../../storage/feed/paced.ts'
 import type { Codec } from './codec.ts'
@@ -45,13 +42,13 @@ import { type SubscriptionSummary, subscriptionsOf } from './cursor-overview.ts'
 import { FullWriter } from './full-writer.ts'
 import { patternIn } from './pattern.ts'
 import type { Patterns } from './patterns.ts'
-import type { ReplicaPlacement } from './placement.ts'
+import type { ReplicaPlacement, ReplicaPlacementOptions } from './placement.ts'
 import type { RecordWriter } from './publisher.ts'
 import { Publishers } from './publishers.ts'
 import type { SchemaGate } from './schema-gate.ts'
 import { Sender } from './sender.ts'
 import { changed, settingsOf } from './settings.ts'
-import { type OnLimit, StallAlerts } from './stall-alerts.ts'
+import { StallAlerts } from './stall-alerts.ts'
 import { joinMs, SubscriptionStart } from './subscription-start.ts'
 import { checkName, drainingError, Subscriptions } from './subscriptions.ts'
 import { type FillRequest, TopicFill } from './table-fill.ts'
@@ -67,17 +64,14 @@ export interface TopicOfLogQueue {
   announceReader(awaitsCopies: boolean): Promise<number>
 }
 
-export interface TopicsOptions {
-  me: PeerId
+export interface TopicsOptions
+  extends Pick<ReplicaPlacementOptions, 'me' | 'sync' | 'presence' | 'members' | 'clock' | 'onLimit'> {
   key: SigningKey
   state: StateDb
   isMemory: boolean
-  sync: Sync
-  presence: Presence
   placement: ReplicaPlacement
   registry: TopicRegistry
   gate: SchemaGate
-  members: Members
   friends: Pick<Friends, 'requestCarry' | 'keep' | 'reach'>
   secondDisk: SecondDisk
   joining: Joining
@@ -91,14 +85,12 @@ export interface TopicsOptions {
   /** Returns undefined unless the topic has the name of a queue that is on a log. */
   logQueueOf(topic: TopicName): TopicOfLogQueue | undefined
   logQueueNames(): TopicName[]
-  clock: Clock
   random: Random
   hybrid: HybridClock
   meter: Meter | undefined
   confirmTimeoutMs: number
   syncEveryMs: number
   onStorageError(topic: TopicName, error: unknown): void
-  onLimit: OnLimit
   /**
    * Whether this peer looks for other peers. If so, having no friends just after the start does not mean it is alone.
    */

@@ -18,6 +18,7 @@ import type { DeliveryLog } from './delivery-log.ts'
 import { DuplicateCheck, type DuplicateCheckOptions } from './duplicate-check.ts'
 import { leaseLost } from './lease-lost.ts'
 import type { BacklogEntry } from './queued-record.ts'
+import type { SlotRecord } from './reader.ts'
 import { isLow, Recipients, roomOf } from './recipients.ts'
 import { RecordLoader } from './record-loader.ts'
 import { WakeTimer } from './wake-timer.ts'
@@ -78,10 +79,7 @@ export interface DispatcherOptions extends DuplicateCheckOptions {
  */
 const lateMs = 200
 
-export interface PostponedRecord {
-  slot: number
-  feed: FeedId
-  index: number
+export interface PostponedRecord extends SlotRecord {
   ms: number
 }
 

@@ -4,7 +4,6 @@
  */
 import type { Selector } from '../../../base/message/selector/selector.ts'
 import { checkWhere } from '../../../base/message/where.ts'
-import type { Clock } from '../../../base/ports.ts'
 import type { FeedId, PeerId } from '../../../base/types.ts'
 import type { Batch, SignedHead } from '../../../base/wire/head.ts'
 import type { RecordBatch } from '../../../base/wire/record.ts'
@@ -20,17 +19,16 @@ import type { Progress } from '../progress/progress.ts'
 import { queueGroup } from '../settings.ts'
 import { DuplicateFilter, type DuplicateFilterOptions } from './duplicate-filter.ts'
 import { scopedId } from './duplicates.ts'
-import type { AttributesOf } from './send-attributes.ts'
+import type { SenderClockOptions } from './send-attributes.ts'
 
-export interface OpenRecordsOptions extends Pick<DuplicateFilterOptions, 'duplicates'> {
+export interface OpenRecordsOptions
+  extends Pick<DuplicateFilterOptions, 'duplicates'>,
+    Pick<SenderClockOptions, 'clock' | 'attributesOf'> {
   group: string
   log: TopicLog
-  clock: Clock
   slots: Slots
   progress: Progress
   byKey: boolean
-  /** Reads the send attributes of a record. Defined only for queues. */
-  attributesOf: AttributesOf | undefined
   /** Returns the wall-clock time. Expiry times are compared with this clock. */
   wallTime(): number
   start(): Start

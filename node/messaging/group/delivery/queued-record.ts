@@ -2,14 +2,12 @@
  * A record in the backlog, and the lane in which it waits. A lane is a sequence of records that must be delivered one
  * after another, such as the records of one key.
  */
-import type { DeadReason, FeedId, PeerId } from '../../../base/types.ts'
+import type { DeadReason, PeerId } from '../../../base/types.ts'
+import type { Placed } from '../progress/indexes.ts'
 import type { Delivery } from './delivery.ts'
 import { nowhere, type Place, type QueueNode } from './ready-queue.ts'
 
-export interface BacklogEntry extends Place {
-  readonly slot: number
-  readonly feed: FeedId
-  readonly index: number
+export interface BacklogEntry extends Place, Placed {
   /**
    * An acknowledgement of this record is written as the index range [from, index]. `from` is the index just after the
    * previous record of the same feed and slot. Any other records in the range therefore belong to other slots, and the

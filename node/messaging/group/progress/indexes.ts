@@ -80,7 +80,7 @@ export class Indexes {
   }
 }
 
-interface Placed {
+export interface Placed {
   readonly slot: number
   readonly feed: FeedId
   readonly index: number

@@ -6,7 +6,7 @@ import { limits } from '../../../base/limits.ts'
 import type { FeedId } from '../../../base/types.ts'
 import { countDoneIn, type DoneRanges, isDone, markDone, overlapsAny } from '../../topic/done-ranges.ts'
 import { DeliveryCounts } from './delivery-counts.ts'
-import { bySlot, Indexes } from './indexes.ts'
+import { bySlot, Indexes, type Placed } from './indexes.ts'
 
 /**
  * The wire format of one feed's progress. A record is acknowledged in any of these cases:
@@ -31,11 +31,8 @@ export interface ProgressState {
 
 export type Attempt = [slot: number, feed: FeedId, index: number, count: number]
 
-export interface Ack {
-  readonly slot: number
-  readonly feed: FeedId
+export interface Ack extends Placed {
   readonly from: number
-  readonly index: number
 }
 
 interface Feed {

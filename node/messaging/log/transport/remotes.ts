@@ -8,25 +8,22 @@ import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
-import type { Host } from '../../../network/host/host.ts'
 import { type FrameBytes, type Link, type Links, links } from '../../../network/host/link.ts'
-import { type RoundTrips, stretchedMs } from '../../../network/host/round-trips.ts'
+import { stretchedMs } from '../../../network/host/round-trips.ts'
 import { peerOf, type ReplicaId, replicaIdOf } from '../consensus/replica-id.ts'
+import type { LogsOptions } from '../options.ts'
 import { type Beat, decodeLogFrame, encodeLogFrame, type LogMessage } from './message.ts'
 import { Assembly, Outbox } from './outbox.ts'
 
-export interface RemotesOptions {
-  host: Host
+export interface RemotesOptions extends Pick<LogsOptions, 'host' | 'roundTrips' | 'onMisbehaved'> {
   folder: string
   hasDisk: boolean
   run: number
-  roundTrips: RoundTrips
   /** Whether the last attempt to dial the peer has failed. */
   isUnreachable(peer: PeerId): boolean
   onMessage(from: ReplicaId, partition: TopicName, message: LogMessage): void
   /** Called when a link to a replica opens, for the first time or after a disconnect. */
   onReachable(replica: ReplicaId): void
-  onMisbehaved(peer: PeerId, reason: string): void
 }
 
 interface Remote {

@@ -11,7 +11,7 @@ import type { DeadReason, PeerId, PublishOptions } from '../../../base/types.ts'
 import { invalidOption } from '../../../base/validate.ts'
 import { shown } from '../../../base/wire/given.ts'
 import type { Entry } from '../../../cluster/registry/entry.ts'
-import type { Registry } from '../../../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../../../cluster/registry/registry.ts'
 import type { OnLimit } from '../../topic/stall-alerts.ts'
 import type { NameRace } from '../name-race.ts'
 import type { Policies } from '../policies.ts'
@@ -38,7 +38,7 @@ export interface TemporaryBindings {
   onDeleted(queue: TemporaryQueue): void
 }
 
-export interface TemporaryQueuesOptions extends Omit<QueueTransportOptions, 'onMessage'> {
+export interface TemporaryQueuesOptions extends Omit<QueueTransportOptions, 'onMessage'>, Pick<RegistrySync, 'tell'> {
   random: Random
   registry: Registry
   bindings: TemporaryBindings
@@ -56,8 +56,6 @@ export interface TemporaryQueuesOptions extends Omit<QueueTransportOptions, 'onM
    * 0.1.0.
    */
   givesReceipts(peer: PeerId): boolean
-  /** Sends a registry entry to the friends of this peer, and resolves when they have it. */
-  tell(entry: Entry): Promise<void>
 }
 
 export interface TemporaryOptions {
