@@ -8,7 +8,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { FastifyInstance } from 'fastify'
-import { sleep } from '../base/async.ts'
+import { Serial, sleep } from '../base/async.ts'
 import { closedError, GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Peer } from '../base/types.ts'
@@ -64,7 +64,7 @@ class Cluster implements DevCluster {
   #temporary: string | undefined
   #definitions: unknown
   /** Resets and restarts run one at a time. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #turns = new Serial()
   #closing: Promise<void> | undefined
 
   get members(): DevCluster['members'] {
@@ -142,7 +142,7 @@ class Cluster implements DevCluster {
 
   async #close(): Promise<void> {
     this.#chaos?.close()
-    await this.#turn
+    await this.#turns.idle
     try {
       await Promise.all(this.#members.map((member) => member.close()))
     } finally {
@@ -166,9 +166,7 @@ class Cluster implements DevCluster {
 
   #inTurn(act: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return Promise.reject(closedError())
-    const done = this.#turn.then(act)
-    this.#turn = Promise.allSettled([done])
-    return done
+    return this.#turns.run(act)
   }
 
   async #addresses(except?: Member): Promise<string[]> {

@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { limits } from '../base/limits.ts'
 import type { ServedClient, ServedProtocol } from '../base/types.ts'
+import { getOrAdd } from '../base/wire/maps.ts'
 import type { Poller } from '../broker/inventory/queues.ts'
 import type { Broker } from './contract.ts'
 
@@ -226,9 +227,7 @@ export class Served {
   }
 
   #others(): Client {
-    const others = this.#clients.get('') ?? new Client({ address: '', name: 'others' }, this.#protocol)
-    this.#clients.set('', others)
-    return others
+    return getOrAdd(this.#clients, '', () => new Client({ address: '', name: 'others' }, this.#protocol))
   }
 
   /** Removes clients that have no connections, no messages in flight, and no request since `before`. */

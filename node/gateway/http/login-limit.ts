@@ -4,6 +4,7 @@
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { setRecent } from '../../base/wire/maps.ts'
 import type { Clock } from '../contract.ts'
 
 export class LoginLimit {
@@ -45,9 +46,6 @@ export class LoginLimit {
       known.count++
       return
     }
-    this.#failures.delete(key)
-    this.#failures.set(key, { count: 1, until: now + limits.loginFailuresMs })
-    if (this.#failures.size > limits.loginCountersMax)
-      this.#failures.delete(this.#failures.keys().next().value as string)
+    setRecent(this.#failures, key, { count: 1, until: now + limits.loginFailuresMs }, limits.loginCountersMax)
   }
 }

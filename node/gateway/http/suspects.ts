@@ -9,6 +9,7 @@
  * passes the record to the application. If the client crashes again, the peer knows which record to blame.
  */
 import { limits } from '../../base/limits.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { ApiBroker, BrokerRecord } from './broker.ts'
 
 export class Suspects {
@@ -29,7 +30,5 @@ const byBroker = new WeakMap<ApiBroker, Suspects>()
 
 /** All clients of a peer share one set of suspects. */
 export function suspectsOf(broker: ApiBroker): Suspects {
-  const suspects = byBroker.get(broker) ?? new Suspects()
-  byBroker.set(broker, suspects)
-  return suspects
+  return getOrAdd(byBroker, broker, () => new Suspects())
 }

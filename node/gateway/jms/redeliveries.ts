@@ -6,7 +6,7 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import { getOrAdd } from '../../base/wire/maps.ts'
+import { getOrAdd, setRecent } from '../../base/wire/maps.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Received } from './message.ts'
 
@@ -33,8 +33,6 @@ export class Redeliveries {
 
   onReturned(id: string): void {
     const count = (this.#returns.get(id) ?? 0) + 1
-    this.#returns.delete(id)
-    this.#returns.set(id, count)
-    if (this.#returns.size > limits.jmsReturnsMax) this.#returns.delete(this.#returns.keys().next().value as string)
+    setRecent(this.#returns, id, count, limits.jmsReturnsMax)
   }
 }

@@ -5,6 +5,7 @@
  */
 import type { KeyObject } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Account, Accounts } from '../../broker/accounts.ts'
 import type { ScramHash, ScramKeys } from '../../broker/passwords.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
@@ -127,9 +128,7 @@ export class Logins {
     const password = passwords?.value.get(name)
     if (password !== undefined) {
       const key = `${hash} ${name} ${password}`
-      const keys = this.#scramKeys.get(key) ?? broker.users.scramKeysOf(password, hash)
-      this.#scramKeys.set(key, keys)
-      return keys
+      return getOrAdd(this.#scramKeys, key, () => broker.users.scramKeysOf(password, hash))
     }
     const account = this.#accounts.find(name)
     const keys = account?.scramKeys(hash)

@@ -1,4 +1,6 @@
 /** Responds to a producer's entries in the order of their arrival, as clients expect. */
+
+import { Wakeup } from '../../base/async.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Command } from './frames.ts'
 
@@ -18,7 +20,7 @@ export class Receipts {
   readonly #respond: Respond
   #first: Sent | undefined
   #last: Sent | undefined
-  #idle: PromiseWithResolvers<void> | undefined
+  readonly #idle = new Wakeup()
 
   constructor(client: Pick<ClientConnection, 'hold'>, respond: Respond) {
     this.#client = client
@@ -46,14 +48,12 @@ export class Receipts {
       this.#client.hold(-first.bytes)
     }
     if (this.#first !== undefined) return
-    this.#idle?.resolve()
-    this.#idle = undefined
+    this.#idle.wake()
   }
 
   /** Resolves when every entry has its response. */
   async idle(): Promise<void> {
     if (this.#first === undefined) return
-    this.#idle ??= Promise.withResolvers()
-    await this.#idle.promise
+    await this.#idle.next()
   }
 }

@@ -6,6 +6,7 @@
 
 import { limits } from '../../base/limits.ts'
 import { sha256 } from '../../base/wire/bytes.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { TransactionId } from '../../broker/log-groups.ts'
 import { anybody } from '../../broker/permissions.ts'
@@ -110,8 +111,7 @@ export class Transactions {
   }
 
   #remember(known: Known): Known {
-    this.#known.set(`${known.id}/${known.epoch}`, known)
-    if (this.#known.size > limits.pulsarTransactionsMax) this.#known.delete(this.#known.keys().next().value as string)
+    setBounded(this.#known, `${known.id}/${known.epoch}`, known, limits.pulsarTransactionsMax)
     return known
   }
 }

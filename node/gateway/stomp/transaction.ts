@@ -1,4 +1,6 @@
 /** One BEGIN: collects sends, acknowledgements and rejections until COMMIT or ABORT. */
+
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Destination } from '../jms/destination.ts'
 import { JmsError, jmsErrorOf } from '../jms/errors.ts'
 import type { JmsMessage, JmsTransaction } from '../jms/types.ts'
@@ -62,9 +64,7 @@ export class Transaction {
   #end(outcome: 'settled' | 'restored'): void {
     const bySubscription = new Map<Subscription, Pending[]>()
     for (const entry of this.#settled) {
-      const entries = bySubscription.get(entry.subscription) ?? []
-      entries.push(entry)
-      bySubscription.set(entry.subscription, entries)
+      getOrAdd(bySubscription, entry.subscription, () => []).push(entry)
     }
     for (const [subscription, entries] of bySubscription) {
       if (outcome === 'restored') subscription.restore(entries)

@@ -25,6 +25,7 @@ import type {
   RecordStanding,
   TopicName,
 } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { passingKindOf, schedulesTopic } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
 import { everyPaced } from '../../storage/feed/paced.ts'
@@ -292,8 +293,7 @@ export class Groups {
     for (const [topic, { log }] of placement.held()) {
       if (log.bytes <= maxBytes || passingKindOf(topic) !== controlPrefix) continue
       const onLost = () => this.#onMessagesLost(topic)
-      const compaction = this.#compactions.get(log) ?? new ControlLogCompaction(log, clock, { onLost })
-      this.#compactions.set(log, compaction)
+      const compaction = getOrAdd(this.#compactions, log, () => new ControlLogCompaction(log, clock, { onLost }))
       clock.tasks.run('compact a control topic', compaction.run(maxBytes), operatingErrors)
     }
   }

@@ -1,5 +1,6 @@
 /** Chooses the consumer for each unit, according to the group's mode. This file does no IO. */
 import { limits } from '../../base/limits.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { mixed } from '../../network/friends/short-hash.ts'
 import { murmur3 } from '../log/access/key-hash.ts'
 import { refuse } from '../log-progress/refusal.ts'
@@ -102,9 +103,7 @@ export class Seating {
     for (const [from, to, slot] of seat.held.keyed()) {
       const owner = this.#ownerOf(slot)
       if (owner === seat || owner?.terms.isUnordered) continue
-      const draining = this.#draining.get(slot) ?? []
-      draining.push({ seat, from, to })
-      this.#draining.set(slot, draining)
+      getOrAdd(this.#draining, slot, () => []).push({ seat, from, to })
     }
   }
 }

@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { isError } from '../../base/errors.ts'
 import { parseSelector, type Selectable } from '../../base/message/selector/selector.ts'
 import type { TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { isSubjectFilter } from '../../base/wire/subject.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -71,8 +72,7 @@ export class SubjectBindings {
     this.#byEntry.delete(name)
     const binding = this.#read(name)
     if (binding === undefined) return
-    const index = this.#byNamespace.get(binding.stored.namespace) ?? new FilterIndex()
-    this.#byNamespace.set(binding.stored.namespace, index)
+    const index = getOrAdd(this.#byNamespace, binding.stored.namespace, () => new FilterIndex())
     index.add(binding.filter, binding)
     this.#byEntry.set(name, binding)
   }

@@ -6,6 +6,7 @@ import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
 import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { expiryOf, type Row, willTimeOf } from './session-table.ts'
 import type { Sessions } from './sessions.ts'
 
@@ -54,8 +55,7 @@ export class SessionDuties {
         this.#dueSince.delete(row)
         continue
       }
-      const since = this.#dueSince.get(row) ?? this.#ticks
-      this.#dueSince.set(row, since)
+      const since = getOrAdd(this.#dueSince, row, () => this.#ticks)
       rank ??= this.#rank()
       // The peer that stored an offline session acts at once, so that a delayed will is on time.
       const turn = row.author === parts.me && owner === undefined && !isWillSent ? 0 : 1 + rank

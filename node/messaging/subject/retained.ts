@@ -7,6 +7,7 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { LogFollower, type Slice } from './follower.ts'
@@ -70,7 +71,6 @@ export class RetainedValues {
 
   #remove(name: string, stamp: string): void {
     this.#rows.delete(name)
-    this.#removed.set(name, stamp)
-    if (this.#removed.size > limits.tableRemovedMax) this.#removed.delete(this.#removed.keys().next().value as string)
+    setBounded(this.#removed, name, stamp, limits.tableRemovedMax)
   }
 }

@@ -3,6 +3,7 @@
  * peer returns, and can be far more than each subscriber remembers. See docs/internals/topics.md, "Exactly once".
  */
 import { limits } from '../../base/limits.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 
 export class Retries {
   /** The offset of the first retry with each deduplication id. */
@@ -10,8 +11,7 @@ export class Retries {
 
   add(id: string, offset: number): void {
     if (this.hasBefore(id, offset)) return
-    this.#offsets.set(id, offset)
-    if (this.#offsets.size > limits.subjectRetriesMax) this.#offsets.delete(this.#offsets.keys().next().value as string)
+    setBounded(this.#offsets, id, offset, limits.subjectRetriesMax)
   }
 
   /** Subscribers read the log in order, so a subscriber at `offset` has already passed an earlier retry. */

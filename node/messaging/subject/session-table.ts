@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { asOriginal } from '../topic/compaction-copy.ts'
@@ -174,8 +175,7 @@ export class SessionTable {
     if (session !== undefined) this.rows.set(key, row)
     else {
       this.rows.delete(key)
-      this.#deleted.set(key, row)
-      if (this.#deleted.size > limits.tableRemovedMax) this.#deleted.delete(this.#deleted.keys().next().value as string)
+      setBounded(this.#deleted, key, row, limits.tableRemovedMax)
     }
     const isTimed = session !== undefined && (session.owner ?? session.will ?? session.expiresMs) !== null
     if (isTimed || row.isShadowed) this.watched.set(key, row)

@@ -8,6 +8,7 @@ import { limits } from '../../base/limits.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { CodecName, PeerId, Receipt, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -103,8 +104,7 @@ export class Compaction {
   }
 
   async #sweep(log: TopicLog, codec: CodecName): Promise<void> {
-    const watched = this.#watched.get(log) ?? new Watched()
-    this.#watched.set(log, watched)
+    const watched = getOrAdd(this.#watched, log, () => new Watched())
     this.#note(log, watched)
     if (watched.settled <= log.startOffset || !this.#isDue(log, watched)) return
     const scan = await this.#scan(log, watched, codec)

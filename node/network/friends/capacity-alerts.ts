@@ -5,6 +5,7 @@
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 
 type Limit = 'connectionsMax' | 'guestsMax' | 'bridgeHopsMax'
 /** Raises an alert and returns a function that clears it, like `OnLimit` in `topic/stall-alerts`. */
@@ -43,8 +44,7 @@ export class CapacityAlerts {
   reached(limit: Limit, topic?: TopicName): void {
     const now = this.#clock.now()
     const key = `${limit} ${topic ?? ''}`
-    const alert = this.#alerts.get(key) ?? { since: now, seenAt: now, end: undefined }
-    this.#alerts.set(key, alert)
+    const alert = getOrAdd(this.#alerts, key, () => ({ since: now, seenAt: now, end: undefined }))
     alert.seenAt = now
     if (limit === 'connectionsMax' && now - alert.since < burstMs) return
     alert.end ??= this.#tell(limit, messages[limit], topic)

@@ -5,6 +5,7 @@
 import type { Connection } from '@libp2p/interface'
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { isRelayed } from '../host/address.ts'
 import type { Host } from '../host/host.ts'
 import type { WideHost } from '../host/wide/wide-host.ts'
@@ -38,8 +39,7 @@ export class Upgrades {
   update(relayed: Iterable<Connection>): void {
     const now = this.#options.host.clock.now()
     for (const connection of relayed) {
-      const attempts = this.#attempts.get(connection) ?? { count: 0, nextAt: now, failure: undefined }
-      this.#attempts.set(connection, attempts)
+      const attempts = getOrAdd(this.#attempts, connection, () => ({ count: 0, nextAt: now, failure: undefined }))
       if (attempts.nextAt <= now) this.#attempt(connection, attempts)
     }
   }

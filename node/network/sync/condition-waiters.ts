@@ -1,6 +1,7 @@
 /** Lets callers wait for a condition that is rechecked whenever a friend sends something. */
 import type { Clock } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 
 export class ConditionWaiters {
   readonly #clock: Clock
@@ -16,8 +17,7 @@ export class ConditionWaiters {
   until(done: () => boolean, timeoutMs: number, topic?: TopicName): Promise<void> {
     if (this.#isOver || done()) return Promise.resolve()
     return new Promise((resolve) => {
-      const checks = this.#checks.get(topic) ?? new Set()
-      this.#checks.set(topic, checks)
+      const checks = getOrAdd(this.#checks, topic, () => new Set())
       const finish = () => {
         checks.delete(check)
         if (checks.size === 0 && this.#checks.get(topic) === checks) this.#checks.delete(topic)

@@ -1,6 +1,7 @@
 /** An in-memory `Disk`. Large buffers are kept without copying, to reduce garbage collection. */
 import type { Disk, DiskFile } from '../../base/ports.ts'
 import { bisect } from '../../base/wire/bisect.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 
 const uncopiedBytesMin = 4096
 const roomBytesMax = 1024 * 1024
@@ -18,8 +19,7 @@ export function memoryDisk(sync: () => Promise<void> = async () => undefined, by
   return {
     ...(bytesMax !== undefined && { bytesMax, isMemory: true }),
     async open(path) {
-      const content = files.get(path) ?? new Content()
-      files.set(path, content)
+      const content = getOrAdd(files, path, () => new Content())
       return new MemoryFile(content, sync)
     },
     async list(folder) {

@@ -7,6 +7,7 @@ import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
 import { awaitedElsewhere, operatingErrors } from '../../../base/tasks.ts'
 import type { FeedId } from '../../../base/types.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { DeliveriesMessage, FeedDeliveries } from '../journal/message.ts'
 import { bySlot, Indexes } from '../progress/indexes.ts'
 import type { Ack, Progress } from '../progress/progress.ts'
@@ -252,9 +253,7 @@ export class DeliveryLog {
 function feedsOf(attempts: readonly Delivery[], acks: readonly Ack[], progress: Progress): FeedDeliveries[] {
   const feeds = new Map<FeedId, FeedDeliveries>()
   const deliveriesOf = (feed: FeedId) => {
-    const known = feeds.get(feed) ?? [feed, [], []]
-    feeds.set(feed, known)
-    return known
+    return getOrAdd(feeds, feed, () => [feed, [], []])
   }
   for (const some of bySlot(attempts)) {
     const { feed, slot } = some[0] as Delivery

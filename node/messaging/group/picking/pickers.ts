@@ -11,6 +11,7 @@
 import { sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import { type Selector, textOf } from '../../../base/message/selector/selector.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { Delivery } from '../delivery/delivery.ts'
 import type { Taker } from './candidate.ts'
 import { Finder, type FinderParts, type KeyOf } from './finder.ts'
@@ -42,8 +43,7 @@ export class Pickers {
 
   join(taker: Taker, wanted: Wanted): Picking {
     const name = nameOf(wanted)
-    const picker = this.#pickers.get(name) ?? this.#newPicker(wanted)
-    this.#pickers.set(name, picker)
+    const picker = getOrAdd(this.#pickers, name, () => this.#newPicker(wanted))
     picker.takers.add(taker)
     picker.wake()
     return {

@@ -44,8 +44,7 @@ export class DoubleDeliveries {
       for (const [feed, slots] of generation)
         for (const [slot, some] of slots)
           for (const { by, indexes } of some) {
-            const known = all.get(`${by} ${feed}`) ?? [by, feed, []]
-            all.set(`${by} ${feed}`, known)
+            const known = getOrAdd(all, `${by} ${feed}`, () => [by, feed, []])
             known[2].push([slot, indexes])
           }
     return [...all.values()]

@@ -3,6 +3,8 @@
  * arrives, the record is resent to every new leader. Leaders deduplicate by sequence number, so a resent record is not
  * appended twice. See docs/internals/logs.md, "Appending".
  */
+
+import { Wakeup } from '../../../base/async.ts'
 import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
@@ -81,7 +83,7 @@ export class Appender {
   #gapsUntil = Number.NEGATIVE_INFINITY
   /** The same holds for the blocks below this number, which were pending behind such a block. */
   #gapsBefore = 0
-  #room: PromiseWithResolvers<void> | undefined
+  readonly #room = new Wakeup()
   #failure: { error: unknown } | undefined
 
   constructor(options: AppenderOptions) {
@@ -116,8 +118,7 @@ export class Appender {
     timeoutMs: number,
   ): Promise<void> {
     while (this.#pending.size + records.length > limits.logPendingMax && this.#pending.size > 0) {
-      this.#room ??= Promise.withResolvers()
-      await this.#room.promise
+      await this.#room.next()
     }
     const last = this.#next + records.length - 1
     await Promise.all(records.map((record) => this.#enqueue(record, record.expect, last, timeoutMs)))
@@ -150,11 +151,6 @@ export class Appender {
     })
   }
 
-  #onRoom(): void {
-    this.#room?.resolve()
-    this.#room = undefined
-  }
-
   onOutcomes(outcomes: readonly AppendOutcome[]): void {
     // Responses to later records do not postpone the resend, because the oldest record may have been lost.
     const oldest = this.#pending.keys().next().value ?? this.#next
@@ -182,7 +178,7 @@ export class Appender {
       else pending.reject(this.#conflict(pending, outcome.conflict))
     }
     this.#options.onCommitted(last + 1)
-    this.#onRoom()
+    this.#room.wake()
   }
 
   /** Resends all pending records. Call it when the leader changes or the link to the leader is re-established. */
@@ -216,7 +212,7 @@ export class Appender {
       }
     }
     if (this.#pending.size < before) this.#gapsUntil = now + limits.confirmTimeoutMs
-    this.#onRoom()
+    this.#room.wake()
     if (this.#options.isSending()) this.#answeredAt = now
     // Resend everything after a long silence, because a message may have been lost when a link closed.
     const silentMs = now - this.#answeredAt
@@ -230,7 +226,7 @@ export class Appender {
   /** Rejects all pending and future appends with `error`. */
   close(error: unknown): void {
     this.#failure = { error }
-    this.#onRoom()
+    this.#room.wake()
     for (const { reject } of this.#pending.values()) reject(error)
     this.#pending.clear()
   }

@@ -4,6 +4,7 @@
  * symbols. `test/differential/avro` compares both dialects with the Java library.
  */
 import { limits } from '../../../base/limits.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { type Budget, type Dialect, placeOf } from '../compiled.ts'
 import { type AvroRecord, type AvroType, defaultOf, nameOf } from './types.ts'
 
@@ -35,8 +36,7 @@ class Resolution {
 
   of(reader: AvroType, writer: AvroType): readonly Problem[] {
     this.#budget.spend(10)
-    const byWriter = this.#known.get(reader) ?? new Map<AvroType, readonly Problem[]>()
-    this.#known.set(reader, byWriter)
+    const byWriter = getOrAdd(this.#known, reader, () => new Map<AvroType, readonly Problem[]>())
     const known = byWriter.get(writer)
     if (known !== undefined) return known
     // A recursive type meets this pair again, and takes it for compatible meanwhile.

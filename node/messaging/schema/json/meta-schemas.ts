@@ -16,6 +16,7 @@ import validation2020 from 'ajv/dist/refs/json-schema-2020-12/meta/validation.js
 import schema2020 from 'ajv/dist/refs/json-schema-2020-12/schema.json' with { type: 'json' }
 import draft6 from 'ajv/dist/refs/json-schema-draft-06.json' with { type: 'json' }
 import draft7 from 'ajv/dist/refs/json-schema-draft-07.json' with { type: 'json' }
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { Budget } from '../compiled.ts'
 import { Documents } from './documents.ts'
 import type { Draft } from './keywords.ts'
@@ -49,8 +50,7 @@ const validators = new Map<string, Validator>()
 /** Throws if the schema is invalid. Drafts 4 and 6 are checked as draft 7, which only adds keywords. */
 export function checkSchema(schema: unknown, draft: Draft): void {
   const { $id } = draft === 2020 ? schema2020 : draft === 2019 ? schema2019 : draft7
-  const validator = validators.get($id) ?? validatorOf($id)
-  validators.set($id, validator)
+  const validator = getOrAdd(validators, $id, () => validatorOf($id))
   const misfit = validator.misfitOf(schema, new Budget())
   if (misfit !== undefined) throw new Error(`${misfit.field || 'the schema'} ${misfit.reason}`)
 }
