@@ -188,6 +188,10 @@ export function closedError(cause?: unknown): GrapevineError<'PeerClosed'> {
   return new GrapevineError('PeerClosed', 'the peer is closed', {}, cause)
 }
 
+export function optionError(option: string, sentence: string): GrapevineError<'InvalidOption'> {
+  return new GrapevineError('InvalidOption', sentence, { option })
+}
+
 /** Returns whether `error` is a `GrapevineError`. If you pass `code`, the error must also have that code. */
 export function isError<C extends ErrorCode>(error: unknown, code?: C): error is GrapevineError<C> {
   try {

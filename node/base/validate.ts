@@ -1,6 +1,6 @@
 /** Validates the options and arguments that callers pass. Each failure is an `InvalidOption` that names the culprit. */
 import { z } from 'zod'
-import { GrapevineError } from './errors.ts'
+import { type GrapevineError, optionError } from './errors.ts'
 import { limits } from './limits.ts'
 import type { PublishOptions } from './types.ts'
 import { isOpaque, shown, shownWhole, withoutSecrets } from './wire/given.ts'
@@ -35,11 +35,11 @@ export function checkOptions<S extends z.ZodRawShape>(
 }
 
 export function invalidOption(option: string, problem: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', `option \`${option}\` ${withoutSecrets(problem)}`, { option })
+  return optionError(option, `option \`${option}\` ${withoutSecrets(problem)}`)
 }
 
 export function invalidArgument(option: string, given: unknown, wanted: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', `${option} is ${shown(given)}: it must be ${wanted}`, { option })
+  return optionError(option, `${option} is ${shown(given)}: it must be ${wanted}`)
 }
 
 /** Pass `'unlimited'` to allow `Infinity` too, as consumers do. */
@@ -102,21 +102,19 @@ export function checkNames(what: keyof typeof names, options: object): void {
   const known = names[what]
   for (const option in options) {
     if (known.includes(option) || internalNames[what]?.includes(option)) continue
-    const sentence = `option \`${option}\` is not known: the valid options are ${known.join(', ')}`
-    throw new GrapevineError('InvalidOption', sentence, { option })
+    throw optionError(option, `option \`${option}\` is not known: the valid options are ${known.join(', ')}`)
   }
 }
 
 export function checkObject(option: string, given: object): void {
   if (typeof given === 'object' && given !== null && !isOpaque(given)) return
-  throw new GrapevineError('InvalidOption', `${option} is ${shown(given)}: give it as a plain object`, { option })
+  throw optionError(option, `${option} is ${shown(given)}: give it as a plain object`)
 }
 
 export function checkValues(values: unknown): void {
   if (typeof values === 'object' && values !== null && (Symbol.iterator in values || Symbol.asyncIterator in values))
     return
-  const sentence = `values is ${shown(values)}: publishMany takes an array or another iterable`
-  throw new GrapevineError('InvalidOption', sentence, { option: 'values' })
+  throw optionError('values', `values is ${shown(values)}: publishMany takes an array or another iterable`)
 }
 
 export function confirmOptionsOf<D extends number | undefined>(
@@ -141,19 +139,13 @@ export function checkTexts({ key, headers }: Pick<PublishOptions, 'headers'> & {
   checkObject('headers', headers)
   for (const [name, value] of Object.entries(headers)) {
     if (typeof value !== 'string')
-      throw new GrapevineError('InvalidOption', `header ${shown(name)} is ${shown(value)}: it must be a string`, {
-        option: 'headers',
-      })
+      throw optionError('headers', `header ${shown(name)} is ${shown(value)}: it must be a string`)
     if (!name.isWellFormed() || !value.isWellFormed()) throw malformed('headers', `header ${shown(name)}`)
   }
 }
 
 function malformed(option: string, what: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError(
-    'InvalidOption',
-    `${what} has half of a surrogate pair: check whether the string was truncated`,
-    { option },
-  )
+  return optionError(option, `${what} has half of a surrogate pair: check whether the string was truncated`)
 }
 
 /** Throws `InvalidOption` if the string is not a valid name for a namespace. */

@@ -4,7 +4,7 @@
  * Peers of earlier versions store and forward that entry, but do not interpret it.
  */
 import { z } from 'zod'
-import { GrapevineError } from '../base/errors.ts'
+import { optionError } from '../base/errors.ts'
 import type { NamespaceSummary, Namespaces, Quota } from '../base/types.ts'
 import { checkNamespace, checkObject, checkOptions } from '../base/validate.ts'
 import { defaultNamespace, namespaceOf } from '../base/wire/namespace.ts'
@@ -78,7 +78,7 @@ export class MeshNamespaces implements Namespaces {
   async delete(name: string, options: z.input<typeof deleteOptions> = {}): Promise<void> {
     checkObject('options', options)
     const { force } = checkOptions(deleteOptions, options)
-    if (name === defaultNamespace) throw refusal('name', 'the default namespace / cannot be deleted')
+    if (name === defaultNamespace) throw optionError('name', 'the default namespace / cannot be deleted')
     await this.clear(name, force === true)
     await this.#put(name, '')
   }
@@ -88,7 +88,7 @@ export class MeshNamespaces implements Namespaces {
     const contents = await this.#find(name)
     const deleteSubjects = await this.#parts.subjects.contentsOf(name)
     if ((contents.length > 0 || deleteSubjects !== undefined) && !force)
-      throw refusal('force', `namespace ${name} is not empty: set \`force\` to delete it with its contents`)
+      throw optionError('force', `namespace ${name} is not empty: set \`force\` to delete it with its contents`)
     for (const kind of Map.groupBy(contents, ({ kind }) => kind).values())
       await Promise.all(kind.map((content) => content.delete()))
     await deleteSubjects?.()
@@ -113,7 +113,7 @@ export class MeshNamespaces implements Namespaces {
     checkNamespace(name)
     const contents = (await this.#all()).get(name)
     if (contents !== undefined) return contents
-    throw refusal('name', `there is no namespace ${name}: \`grapevine namespace list\` shows the namespaces`)
+    throw optionError('name', `there is no namespace ${name}: \`grapevine namespace list\` shows the namespaces`)
   }
 
   #summaryOf(name: string, contents: readonly Content[]): NamespaceSummary {
@@ -141,8 +141,4 @@ export class MeshNamespaces implements Namespaces {
     const { entries, tell } = this.#parts
     await tell(await entries.put(entryNameOf(namespaceEntries, name), value))
   }
-}
-
-function refusal(option: string, sentence: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', sentence, { option })
 }

@@ -3,7 +3,7 @@
  * created while it has contents. `tenancy.ts` looks tenants up. See docs/operate/security.md.
  */
 import { z } from 'zod'
-import { GrapevineError } from '../base/errors.ts'
+import { optionError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Namespaces, TenantChange, TenantOptions, TenantSummary, Tenants } from '../base/types.ts'
 import { checkObject, checkOptions, invalidArgument } from '../base/validate.ts'
@@ -45,7 +45,7 @@ export class MeshTenants implements Tenants {
     checkTenantName(name)
     const found = (await this.list()).find((each) => each.name === name)
     if (found !== undefined) return found
-    throw refusal('name', `there is no tenant ${name}: \`grapevine tenant list\` shows the tenants`)
+    throw optionError('name', `there is no tenant ${name}: \`grapevine tenant list\` shows the tenants`)
   }
 
   async create(name: string, options: TenantOptions = {}): Promise<TenantSummary> {
@@ -70,10 +70,10 @@ export class MeshTenants implements Tenants {
   async delete(name: string, options: z.input<typeof deleteOptions> = {}): Promise<void> {
     checkObject('options', options)
     const { force } = checkOptions(deleteOptions, options)
-    if (name === defaultTenant) throw refusal('name', `the default tenant ${defaultTenant} cannot be deleted`)
+    if (name === defaultTenant) throw optionError('name', `the default tenant ${defaultTenant} cannot be deleted`)
     const { namespaces } = await this.get(name)
     if (namespaces.length > 0 && !force)
-      throw refusal('force', `tenant ${name} has namespaces: set \`force\` to delete it with all their contents`)
+      throw optionError('force', `tenant ${name} has namespaces: set \`force\` to delete it with all their contents`)
     // Remove the administrators first, so that they cannot fill the namespaces again.
     await this.#users.putTenant(name, undefined)
     for (const namespace of namespaces) await this.#namespaces.delete(namespace, { force })
@@ -83,8 +83,4 @@ export class MeshTenants implements Tenants {
 export function checkTenantName(name: string): void {
   if (typeof name !== 'string' || !tenantPattern.test(name) || name.length > limits.tenantNameCharsMax)
     throw invalidArgument('name', name, `1 to ${limits.tenantNameCharsMax} letters, digits and the characters -_.=:`)
-}
-
-function refusal(option: string, sentence: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', sentence, { option })
 }

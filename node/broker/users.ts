@@ -1,6 +1,6 @@
 /** Creates, changes and deletes the users of the cluster. `accounts.ts` looks them up. See docs/operate/security.md. */
 import { z } from 'zod'
-import { closedError, GrapevineError } from '../base/errors.ts'
+import { closedError, type GrapevineError, optionError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock, Random } from '../base/ports.ts'
 import type { PasswordOptions, PeerId, Quota, Rights, UserOptions, UserSummary, Users } from '../base/types.ts'
@@ -244,7 +244,7 @@ export class MeshUsers implements Users {
   async #add(name: string, role: Role, password: PasswordRecord | undefined): Promise<void> {
     await this.#ready()
     if (this.accounts.find(name) !== undefined)
-      throw new GrapevineError('InvalidOption', `the user ${JSON.stringify(name)} already exists`, { option: 'name' })
+      throw optionError('name', `the user ${JSON.stringify(name)} already exists`)
     await this.#create(name, role, password)
   }
 
@@ -291,8 +291,7 @@ export class MeshUsers implements Users {
 }
 
 function noUser(name: string): GrapevineError<'InvalidOption'> {
-  const sentence = `there is no user ${JSON.stringify(name)}: \`grapevine user list\` shows the users`
-  return new GrapevineError('InvalidOption', sentence, { option: 'name' })
+  return optionError('name', `there is no user ${JSON.stringify(name)}: \`grapevine user list\` shows the users`)
 }
 
 /** Throws `InvalidOption` if the string is not a valid user name. */

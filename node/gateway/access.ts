@@ -7,7 +7,7 @@
 import { type KeyObject, X509Certificate } from 'node:crypto'
 import type { AddressInfo, Server } from 'node:net'
 import { createSecureContext, type Server as SecureServer } from 'node:tls'
-import { GrapevineError } from '../base/errors.ts'
+import { GrapevineError, optionError } from '../base/errors.ts'
 import type { User } from '../broker/permissions.ts'
 import type { Broker } from './contract.ts'
 import {
@@ -95,7 +95,7 @@ export class Access {
     checkListener(options)
     if (!anonymous && users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
       const sentence = `${protocol} cannot listen on ${listen} without users, because anybody on the network could use it: add users (--users FILE, or \`grapevine user create\`), listen on 127.0.0.1, or add \`?anonymous\` to the address in --serve`
-      throw new GrapevineError('InvalidOption', sentence, { option: 'users' })
+      throw optionError('users', sentence)
     }
     return new Access({
       protocol,
@@ -117,7 +117,7 @@ export class Access {
     if (options.plain || access.certificate !== undefined || isLoopback(access.where.host)) return access
     access.close()
     const sentence = `${protocol} cannot listen on ${options.listen} without a certificate, because clients would send their passwords unencrypted: set --tls-cert and --tls-key, or add \`?plain\` to the address in --serve`
-    throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+    throw optionError('tls', sentence)
   }
 
   get where(): ListenAddress {
@@ -209,21 +209,18 @@ export class Access {
 }
 
 function checkListener({ noAdmin, name, advertise, anonymous, plain, users, tls, tokenKey }: AccessOptions): void {
-  if (anonymous && (users ?? tokenKey) !== undefined) throw invalid('anonymous', 'an anonymous listener has no users')
-  if (anonymous && noAdmin) throw invalid('anonymous', 'every client of an anonymous listener is an administrator')
-  if (plain && tls !== undefined) throw invalid('plain', 'a plain listener has no certificate')
+  if (anonymous && (users ?? tokenKey) !== undefined)
+    throw optionError('anonymous', 'an anonymous listener has no users')
+  if (anonymous && noAdmin) throw optionError('anonymous', 'every client of an anonymous listener is an administrator')
+  if (plain && tls !== undefined) throw optionError('plain', 'a plain listener has no certificate')
   if (name !== undefined && !/^[\w-]{1,40}$/.test(name))
-    throw invalid('name', "a listener's name has up to 40 letters, digits, hyphens and underscores")
+    throw optionError('name', "a listener's name has up to 40 letters, digits, hyphens and underscores")
   const address = advertisedOf(advertise, 1)
   if (address !== undefined) parseHostPort(address, 'advertise')
 }
 
 function advertisedOf(advertise: string | undefined, port: number): string | undefined {
   return advertise === undefined || /:\d+$/.test(advertise) ? advertise : `${advertise}:${port}`
-}
-
-function invalid(option: string, sentence: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', sentence, { option })
 }
 
 async function hasUsers({ users: { accounts } }: Broker): Promise<boolean> {

@@ -1,5 +1,5 @@
 /** Parses record ids. An id has the form `feed/index`, and is the same on all peers. */
-import { GrapevineError } from '../errors.ts'
+import { optionError } from '../errors.ts'
 import type { FeedId } from '../types.ts'
 import { shown } from './given.ts'
 
@@ -7,6 +7,5 @@ import { shown } from './given.ts'
 export function parseRecordId(text: string): { feed: FeedId; index: number } {
   const [, feed, digits] = /^([0-9a-f]{32})\/(\d{1,15})$/.exec(typeof text === 'string' ? text : '') ?? []
   if (feed !== undefined && digits !== undefined) return { feed: feed as FeedId, index: Number(digits) }
-  const message = `${shown(text)} is not a record id: an id looks like 0123456789abcdef0123456789abcdef/7`
-  throw new GrapevineError('InvalidOption', message, { option: 'id' })
+  throw optionError('id', `${shown(text)} is not a record id: an id looks like 0123456789abcdef0123456789abcdef/7`)
 }

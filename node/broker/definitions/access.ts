@@ -1,5 +1,6 @@
 /** The definitions of tenants, namespaces, users and their permissions. */
 import { z } from 'zod'
+import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { checkNamespace } from '../../base/validate.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
@@ -16,7 +17,6 @@ import {
   inNamespace,
   type Kind,
   kindOf,
-  problem,
   requireDefined,
   text,
   withoutUndefined,
@@ -103,17 +103,17 @@ export function userKinds({ users, parameters }: DefinitionParts): Record<string
         }),
       async find({ name, password, credentials }, listed) {
         if (password !== undefined && credentials !== undefined)
-          throw problem('credentials', 'give either a password or credentials')
+          throw optionError('credentials', 'give either a password or credentials')
         const account = accounts.find(name)
         const isRight = account && password !== undefined && (await accounts.hasPassword(account, password))
         return listed && { ...listed, ...(isRight && { password }) }
       },
       check({ name, administrator, readOnly, password, sqs, credentials }) {
         checkUserName(name)
-        if (administrator && readOnly) throw problem('readOnly', 'an administrator cannot be read-only')
+        if (administrator && readOnly) throw optionError('readOnly', 'an administrator cannot be read-only')
         if (sqs) checkSqsName(name)
         if (password === undefined && sqs !== (credentials?.secret !== undefined))
-          throw problem('sqs', 'it can be changed only together with the password, which is the secret key')
+          throw optionError('sqs', 'it can be changed only together with the password, which is the secret key')
       },
       async put({ name, administrator = false, readOnly = false, password, sqs, credentials = {} }, _, changed) {
         await users.ensure(name, administrator)
@@ -149,7 +149,7 @@ export function userKinds({ users, parameters }: DefinitionParts): Record<string
         parameterKinds.flatMap((kind) => parameters.list(kind).map((each) => parameter.parse({ kind, ...each }))),
       check({ kind, names, value }, _, lookup) {
         if (kind.startsWith('user')) requireDefined(lookup, 'users', { name: names[0] }, 'names')
-        if (!isParameter(kind, value)) throw problem('value', `it is not a value of ${kind}`)
+        if (!isParameter(kind, value)) throw optionError('value', `it is not a value of ${kind}`)
       },
       put: ({ kind, names, value }) => parameters.set(kind, names, value),
     }),

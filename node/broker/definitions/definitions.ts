@@ -2,13 +2,13 @@
  * Exports the objects of the cluster as definitions, and applies such definitions. All definitions are checked before
  * the first change. Applying never deletes, and leaves the omitted settings as they are. See docs/start/definitions.md.
  */
-import { type ErrorCode, GrapevineError, isError } from '../../base/errors.ts'
+import { type ErrorCode, GrapevineError, isError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ApplyOptions, DefinitionChange } from '../../base/types.ts'
 import { checkNamespace } from '../../base/validate.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { namespaceKinds, userKinds } from './access.ts'
-import { Conflict, conflict, type Defined, type DefinitionParts, type Kind, type Lookup, problem } from './kind.ts'
+import { Conflict, conflict, type Defined, type DefinitionParts, type Kind, type Lookup } from './kind.ts'
 import { logKinds } from './logs.ts'
 import { queueKinds } from './queues.ts'
 import { routingKinds } from './routing.ts'
@@ -75,13 +75,13 @@ export async function applyAll(
 function sectionsIn(given: unknown, names: readonly string[]): Record<string, unknown[] | undefined> {
   const valid = `the sections are ${names.join(', ')}`
   if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw problem('definitions', `the definitions must be a map of sections: ${valid}`)
+    throw optionError('definitions', `the definitions must be a map of sections: ${valid}`)
   // Keys that begin with `x-` can hold YAML's anchors.
   const { format: its = format, ...sections } = given as Defined
-  if (its !== format) throw problem('format', `format: this release reads only format ${format}`)
+  if (its !== format) throw optionError('format', `format: this release reads only format ${format}`)
   for (const [name, list] of Object.entries(sections).filter(([name]) => !name.startsWith('x-'))) {
-    if (!names.includes(name)) throw problem(name, `${name} is not a section: ${valid}`)
-    if (list !== null && !Array.isArray(list)) throw problem(name, `${name} must be a list`)
+    if (!names.includes(name)) throw optionError(name, `${name} is not a section: ${valid}`)
+    if (list !== null && !Array.isArray(list)) throw optionError(name, `${name} must be a list`)
   }
   return sections as Record<string, unknown[]>
 }
@@ -102,7 +102,7 @@ async function stepOf(
 ): Promise<Step | undefined> {
   const given = parsed(kind, entry)
   const key = keyOf(kind, given)
-  if (seen.has(key)) throw problem('', 'it is defined twice')
+  if (seen.has(key)) throw optionError('', 'it is defined twice')
   seen.add(key)
   const listed = kind.find === undefined ? own.get(key) : await kind.find(given, own.get(key))
   const current = listed && { ...kind.defaults, ...listed }
@@ -140,10 +140,10 @@ function parsed({ shape }: Kind, entry: unknown): Defined {
   }
   const issue = error.issues.find(({ code }) => code === 'unrecognized_keys') ?? error.issues[0]
   if (issue?.code === 'unrecognized_keys')
-    throw problem([...issue.path, issue.keys[0]].join('.'), 'it is not a setting')
+    throw optionError([...issue.path, issue.keys[0]].join('.'), 'it is not a setting')
   const why = String(issue?.message).replace(/^Invalid \w+: /, '')
   const advice = /expected string, received (number|boolean|null)/.test(why) ? ': put the text in quotes' : ''
-  throw problem(issue?.path.join('.') ?? '', why.endsWith('received undefined') ? 'it is missing' : why + advice)
+  throw optionError(issue?.path.join('.') ?? '', why.endsWith('received undefined') ? 'it is missing' : why + advice)
 }
 
 const faults: readonly ErrorCode[] = [

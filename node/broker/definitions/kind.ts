@@ -1,6 +1,6 @@
 /** What `definitions.ts` needs to know about one kind of object. */
 import { z } from 'zod'
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, optionError } from '../../base/errors.ts'
 import type { TopicName } from '../../base/types.ts'
 import { defaultNamespace, nameOf, storedNameOf } from '../../base/wire/namespace.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
@@ -52,10 +52,6 @@ export const flag = z.boolean().optional()
 export const start = z.enum(['earliest', 'latest']).optional()
 export const inNamespace = { namespace: text.default(defaultNamespace) }
 
-export function problem(field: string, sentence: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', sentence, { option: field })
-}
-
 /** The definition is valid, but the object cannot be changed to match it. */
 export class Conflict extends GrapevineError<'InvalidOption'> {}
 
@@ -65,21 +61,21 @@ export function conflict(field: string, sentence: string): Conflict {
 
 export function storedOf(namespace: string, name: string, field = 'name'): TopicName {
   const stored = storedNameOf(namespace, name)
-  if (stored === undefined) throw problem(field, 'the name, or that of its namespace, is too long')
+  if (stored === undefined) throw optionError(field, 'the name, or that of its namespace, is too long')
   return stored
 }
 
 /** Topics and logs cannot be stored under a hash of their name. */
 export function readableOf(namespace: string, name: string, field = 'name'): TopicName {
   const stored = storedOf(namespace, name, field)
-  if (nameOf(stored) !== name) throw problem(field, 'the name, or that of its namespace, is too long')
+  if (nameOf(stored) !== name) throw optionError(field, 'the name, or that of its namespace, is too long')
   return stored
 }
 
 export function requireDefined(lookup: Lookup, section: string, id: Defined, field: string): Defined {
   const found = lookup(section, id)
   if (found !== undefined) return found
-  throw problem(field, `${JSON.stringify(id.name)} is neither in \`${section}\` nor in the cluster`)
+  throw optionError(field, `${JSON.stringify(id.name)} is neither in \`${section}\` nor in the cluster`)
 }
 
 export function withoutUndefined<T extends object>(object: T): T {

@@ -1,6 +1,6 @@
 /** The definitions of topics and logs, and of the subscriptions and bindings of logs. */
 import { z } from 'zod'
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
@@ -20,7 +20,6 @@ import {
   inNamespace,
   type Kind,
   kindOf,
-  problem,
   readableOf,
   requireDefined,
   start,
@@ -130,7 +129,7 @@ export function logKinds(parts: DefinitionParts): Record<string, Kind> {
       },
       check({ namespace, log, name, partitions = [] }, _, lookup) {
         const count = Number(requireDefined(lookup, 'logs', { namespace, name: log }, 'log').partitions)
-        if (partitions.some((each) => each >= count)) throw problem('partitions', `the log has ${count} partitions`)
+        if (partitions.some((each) => each >= count)) throw optionError('partitions', `the log has ${count} partitions`)
         groupNameOf(name)
       },
       async put({ namespace, log, name, from: start = 'latest', partitions, properties = {} }, current) {

@@ -1,5 +1,6 @@
 /** The definitions of durable queues, and of their policies. */
 import { z } from 'zod'
+import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { GroupSettings, QueueOptions, TopicName } from '../../base/types.ts'
 import { NamePattern } from '../../base/wire/name-pattern.ts'
@@ -17,7 +18,6 @@ import {
   inNamespace,
   type Kind,
   kindOf,
-  problem,
   storedOf,
   text,
   withoutUndefined,
@@ -85,7 +85,7 @@ export function queueKinds(parts: DefinitionParts): Record<string, Kind> {
         try {
           new NamePattern(pattern)
         } catch (error) {
-          throw problem('pattern', `it is not a supported regular expression: ${(error as Error).message}`)
+          throw optionError('pattern', `it is not a supported regular expression: ${(error as Error).message}`)
         }
         storedOf(namespace, alternate, 'alternate')
         withExchange({ deadLetter }, (name) => storedOf(namespace, name, 'deadLetter'))
@@ -124,9 +124,9 @@ export function queueKinds(parts: DefinitionParts): Record<string, Kind> {
         if (current?.protocols && !current.locked && stale !== undefined && !changed.includes('protocols'))
           throw conflict(stale, 'a client has declared the queue with another value: use a policy, or that protocol')
         const stored = storedOf(wanted.namespace, wanted.name)
-        if (temporary.has(stored)) throw problem('name', 'a temporary queue has this name')
+        if (temporary.has(stored)) throw optionError('name', 'a temporary queue has this name')
         checkQueueOptions(stored, { ...optionsOf(wanted), deadLetter: 'unused' })
-        if (rulesOf(wanted).deadLetterQueue === stored) throw problem('deadLetterQueue', 'it is the queue itself')
+        if (rulesOf(wanted).deadLetterQueue === stored) throw optionError('deadLetterQueue', 'it is the queue itself')
       },
       put: (wanted, current, changed) => put(parts, wanted, current, changed),
     }),

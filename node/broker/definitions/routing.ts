@@ -1,5 +1,6 @@
 /** The definitions of exchanges, and of the bindings from exchanges and subjects. */
 import { z } from 'zod'
+import { optionError } from '../../base/errors.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import { parseSelector } from '../../base/message/selector/selector.ts'
 import type { ExchangeType } from '../../base/types.ts'
@@ -15,7 +16,6 @@ import {
   type Kind,
   kindOf,
   type Lookup,
-  problem,
   requireDefined,
   storedOf,
   text,
@@ -139,7 +139,8 @@ export function routingKinds(parts: DefinitionParts): Record<string, Kind> {
 }
 
 export function checkTarget({ namespace, queue, exchange }: Target, lookup: Lookup): void {
-  if ((queue === undefined) === (exchange === undefined)) throw problem('', 'give either a `queue` or an `exchange`')
+  if ((queue === undefined) === (exchange === undefined))
+    throw optionError('', 'give either a `queue` or an `exchange`')
   if (queue !== undefined) requireDefined(lookup, 'queues', { namespace, name: queue }, 'queue')
   else requireDefined(lookup, 'exchanges', { namespace, name: exchange }, 'exchange')
 }

@@ -1,11 +1,12 @@
 /** The definitions of schemas. New versions are first tried on a copy of their namespace's catalog. */
 import { z } from 'zod'
+import { optionError } from '../../base/errors.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { subjectOf } from '../../base/wire/schema.ts'
 import type { Catalog, Version } from '../../messaging/schema/catalog.ts'
 import { metadataShape, ruleSetShape } from '../../messaging/schema/contract.ts'
 import { checkSubject, definitionShape, levels } from '../scope-schemas.ts'
-import { type DefinitionParts, flag, inNamespace, type Kind, kindOf, problem, readableOf, text } from './kind.ts'
+import { type DefinitionParts, flag, inNamespace, type Kind, kindOf, readableOf, text } from './kind.ts'
 
 /** Also accepts Confluent's spelling, such as `FULL_TRANSITIVE`. */
 const spelled = <S extends z.ZodType>(shape: S) =>
@@ -91,7 +92,7 @@ export function schemaKinds({ schemas }: DefinitionParts): Record<string, Kind> 
       async check({ namespace, name }) {
         readableOf(namespace, name)
         if ((await copyOf(namespace)).versionsOf(subjectOf(name)).length === 0)
-          throw problem('name', `the subject ${subjectOf(name)} is neither in \`schemas\` nor in the cluster`)
+          throw optionError('name', `the subject ${subjectOf(name)} is neither in \`schemas\` nor in the cluster`)
       },
       put: ({ namespace, name }) => schemas.gate.require(readableOf(namespace, name), subjectOf(name)),
     }),

@@ -1,6 +1,6 @@
 /** Streams a point-in-time snapshot of a running peer's data directory, without blocking the peer. */
 import type { Readable } from 'node:stream'
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
@@ -23,10 +23,8 @@ export interface SnapshotParts {
  * Returns the archive as a stream. Destroy the stream to cancel. Rejects with `InvalidOption` for an in-memory peer.
  */
 export async function snapshotOf({ store, disk, origin }: SnapshotParts): Promise<Readable> {
-  if (disk.isMemory) {
-    const sentence = 'this peer keeps its data in memory: back up a peer that has a data directory'
-    throw new GrapevineError('InvalidOption', sentence, { option: 'peer' })
-  }
+  if (disk.isMemory)
+    throw optionError('peer', 'this peer keeps its data in memory: back up a peer that has a data directory')
   const segments = store.files()
   const pins = disk.pin(segments.map(({ path }) => path))
   try {

@@ -7,7 +7,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
-import { GrapevineError } from '../../base/errors.ts'
+import { optionError } from '../../base/errors.ts'
 
 export interface ListenAddress {
   host: string
@@ -21,10 +21,8 @@ export function parseHostPort(listen: string, option: string): ListenAddress {
   const match = /^(?:\[(?<six>[^\]]+)\]|(?<host>[^:]+)):(?<port>\d{1,5})$/.exec(listen)
   const host = match?.groups?.six ?? match?.groups?.host
   const port = Number(match?.groups?.port)
-  if (host === undefined || port > 65_535) {
-    const message = `${option} ${JSON.stringify(listen)} is not HOST:PORT, such as 127.0.0.1:0`
-    throw new GrapevineError('InvalidOption', message, { option })
-  }
+  if (host === undefined || port > 65_535)
+    throw optionError(option, `${option} ${JSON.stringify(listen)} is not HOST:PORT, such as 127.0.0.1:0`)
   return { host, port, exclusive: true }
 }
 
@@ -33,7 +31,7 @@ export function parseListen(listen: string, isPlain = false): ListenAddress {
   const where = parseHostPort(listen, 'api')
   if (!isPlain && !isLoopback(where.host)) {
     const sentence = `api ${listen} is not on loopback: use 127.0.0.1, ::1 or localhost, set --tls-cert and --tls-key, or add \`?plain\` to send the token unencrypted`
-    throw new GrapevineError('InvalidOption', sentence, { option: 'api' })
+    throw optionError('api', sentence)
   }
   return where
 }

@@ -6,7 +6,7 @@
  * which translate each request into calls of `broker/logs.ts` and `broker/coordinator.ts`.
  */
 import { z } from 'zod'
-import { GrapevineError } from '../../base/errors.ts'
+import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
@@ -63,7 +63,7 @@ export async function openKafka(
 ): Promise<{ listener: Listener; cluster: Cluster; access: Access }> {
   const { peer, listen = '127.0.0.1:9092', partitions: defaultPartitions = 1, autoCreate = true } = options
   if (!z.int().min(1).max(limits.logPartitionsMax).safeParse(defaultPartitions).success)
-    throw invalid(
+    throw optionError(
       'partitions',
       `the default number of partitions must be a whole number from 1 to ${limits.logPartitionsMax}`,
     )
@@ -78,8 +78,4 @@ export async function openKafka(
     converse: (client) => new Connection({ client, broker, cluster, logins }),
   })
   return { listener, cluster, access }
-}
-
-function invalid(option: string, sentence: string): GrapevineError<'InvalidOption'> {
-  return new GrapevineError('InvalidOption', sentence, { option })
 }

@@ -1,5 +1,5 @@
 /** What the producers, consumers and request handlers of one client share. */
-import { GrapevineError } from '../../base/errors.ts'
+import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Message } from '../../base/wire/pulsar-fields.ts'
 import type { Broker } from '../contract.ts'
@@ -28,8 +28,7 @@ export interface Session {
 export function messageBytesMaxOf(given: number = limits.pulsarMessageBytesMax): number {
   const [min, max] = [limits.pulsarMessageBytesMin, limits.pulsarMessageBytesMax]
   if (Number.isInteger(given) && given >= min && given <= max) return given
-  const sentence = `the largest message of Pulsar's clients must be from ${min} to ${max} bytes`
-  throw new GrapevineError('InvalidOption', sentence, { option: 'maxMessageBytes' })
+  throw optionError('maxMessageBytes', `the largest message of Pulsar's clients must be from ${min} to ${max} bytes`)
 }
 
 /** Returns a handler for `catch` on work whose failure the client need not hear of. */

@@ -3,7 +3,7 @@
  * forward the records. See docs/internals/logs.md, "Bindings".
  */
 
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
 import { operatingErrors, sendErrors } from '../../base/tasks.ts'
@@ -157,8 +157,7 @@ export class LogBindings {
   #requireRoom(): void {
     const max = limits.logBindingsMax
     if (this.#all(bindingEntries).length < max) return
-    const sentence = `the cluster has ${max} bindings of logs, which is the limit: unbind a log first`
-    throw new GrapevineError('InvalidOption', sentence, { option: 'queue' })
+    throw optionError('queue', `the cluster has ${max} bindings of logs, which is the limit: unbind a log first`)
   }
 
   #all(prefix: string): Binding[] {

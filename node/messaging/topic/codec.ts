@@ -1,6 +1,6 @@
 /** Encodes and decodes record values. Rejects a value that would not survive a round trip, such as a lone surrogate. */
 import { types } from 'node:util'
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, optionError } from '../../base/errors.ts'
 import type { CodecName } from '../../base/types.ts'
 import { shown } from '../../base/wire/given.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
@@ -55,9 +55,7 @@ const codecs: Record<CodecName, Codec> = {
 
 export function codecOf(name: CodecName = 'json'): Codec {
   if (Object.hasOwn(codecs, name)) return codecs[name]
-  throw new GrapevineError('InvalidOption', `codec ${shown(name)} is none of json, text, bytes`, {
-    option: 'codec',
-  })
+  throw optionError('codec', `codec ${shown(name)} is none of json, text, bytes`)
 }
 
 function viewAdvice(value: unknown): string {

@@ -1,5 +1,5 @@
 /** Matches topic names against patterns. `*` matches exactly one level, and `#` matches zero or more levels. */
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { StartPosition, TopicName } from '../../base/types.ts'
 import { shown } from '../../base/wire/given.ts'
@@ -82,8 +82,7 @@ export function patternIn(name: string): TopicPattern | undefined {
 export function checkPatternStart(from: StartPosition): asserts from is Exclude<StartPosition, number> {
   if (from === 'earliest' || from === 'latest' || (from instanceof Date && !Number.isNaN(from.getTime()))) return
   const problem = typeof from === 'number' ? ', but offsets are those of one topic' : ''
-  const sentence = `from is ${shown(from)}${problem}: read a pattern from 'earliest', 'latest' or a Date`
-  throw new GrapevineError('InvalidOption', sentence, { option: 'from' })
+  throw optionError('from', `from is ${shown(from)}${problem}: read a pattern from 'earliest', 'latest' or a Date`)
 }
 
 function wrongWith(text: string): string | undefined {

@@ -1,6 +1,6 @@
 /** Owns the open subscriptions of a peer, and the names and cursors of the named subscriptions. */
 
-import { closedError, GrapevineError, isError } from '../../base/errors.ts'
+import { closedError, GrapevineError, isError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { checkWhere } from '../../base/message/where.ts'
 import { diskErrors, expecting, operatingErrors } from '../../base/tasks.ts'
@@ -227,8 +227,7 @@ export class Subscriptions {
 
 export function checkName(name: string): void {
   if (/^[A-Za-z0-9._-]{1,249}$/.test(name)) return
-  const sentence = `name ${JSON.stringify(name)} is not allowed: 1 to 249 of A-Z a-z 0-9 . _ -`
-  throw new GrapevineError('InvalidOption', sentence, { option: 'name' })
+  throw optionError('name', `name ${JSON.stringify(name)} is not allowed: 1 to 249 of A-Z a-z 0-9 . _ -`)
 }
 
 function keyOf(topic: TopicName, name: string): string {
@@ -242,11 +241,7 @@ function checkFrom(from: StartPosition): StartPosition {
     (from instanceof Date && !Number.isNaN(from.getTime())) ||
     (Number.isSafeInteger(from) && (from as number) >= 0)
   if (valid) return from
-  throw new GrapevineError(
-    'InvalidOption',
-    `from is ${String(from)}: it is 'earliest', 'latest', a Date or an offset from 0`,
-    { option: 'from' },
-  )
+  throw optionError('from', `from is ${String(from)}: it is 'earliest', 'latest', a Date or an offset from 0`)
 }
 
 export function drainingError(): GrapevineError {

@@ -1,6 +1,6 @@
 /** Validates the options of the log API. */
 import { z } from 'zod'
-import { GrapevineError } from '../../../base/errors.ts'
+import { GrapevineError, optionError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { sendHeaders } from '../../../base/message/headers.ts'
 import type {
@@ -124,9 +124,7 @@ export function checkLogOptions(name: string, options: object): CheckedLogOption
 export function changedKeeping(stored: StoredSettings, change: LogChange, codec: CodecName): StoredSettings {
   checkObject('settings', change)
   if ('keep' in change)
-    throw new GrapevineError('InvalidOption', '`keep` does not apply to logs: use `replicas` when you create the log', {
-      option: 'keep',
-    })
+    throw optionError('keep', '`keep` does not apply to logs: use `replicas` when you create the log')
   const { acknowledged, backlog, ttlMs, ...keeping } = change
   const rules = Object.entries(checkOptions(backlogChange, { acknowledged, backlog, ttlMs }))
   const next = changed(stored, keeping, codec, 0)

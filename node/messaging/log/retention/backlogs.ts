@@ -1,6 +1,6 @@
 /** Finds the settings for the backlog of each partition (`unacknowledged.ts`). Measures and terminates partitions. */
 
-import { GrapevineError } from '../../../base/errors.ts'
+import { optionError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { bisect } from '../../../base/wire/bisect.ts'
@@ -66,7 +66,6 @@ export class Backlogs {
     const request = { name: terminatedRegister, expect: 0, value: Uint8Array.of(1) }
     const { register } = await this.#logs.setRegister(topic, request)
     if (register !== undefined) return (await this.#logs.blocks.bounds(topic, limits.confirmTimeoutMs, true)).end
-    const sentence = `log ${name} has too many groups to store that it is terminated: delete a group first`
-    throw new GrapevineError('InvalidOption', sentence, { option: 'group' })
+    throw optionError('group', `log ${name} has too many groups to store that it is terminated: delete a group first`)
   }
 }
