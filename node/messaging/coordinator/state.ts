@@ -24,8 +24,7 @@ import {
 } from './classic-group.ts'
 import { downgraded, upgraded } from './conversion.ts'
 import type { Journal, JournalRecord } from './journal.ts'
-import type { MemberInfo } from './member.ts'
-import { type MemberRef, type PartitionKey, placeOf } from './member.ts'
+import { type MemberInfo, type MemberRef, type PartitionKey, placeOf } from './member.ts'
 import { type CommittedOffset, Offsets, offsetPrefix, type StoredOffset } from './offsets.ts'
 import { CoordinatorRefused, refuse } from './refusal.ts'
 import {

@@ -116,3 +116,15 @@ export class OpenFiles {
     entry.file.then((file) => file.close()).then(onClosed, onClosed)
   }
 }
+
+/** Empties the file first, because a power cut can undo a removal. */
+export async function removeDurably(disk: Disk, path: string): Promise<void> {
+  const file = await disk.open(path)
+  try {
+    await file.truncate(0)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+  await disk.remove(path)
+}

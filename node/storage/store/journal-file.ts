@@ -9,6 +9,7 @@
 import { crc32 } from 'node:zlib'
 import type { Disk } from '../../base/ports.ts'
 import { buffer, sha256 } from '../../base/wire/bytes.ts'
+import { removeDurably } from './files.ts'
 import { hasEmptySector } from './frame.ts'
 import { isDiskFull } from './log-tail.ts'
 
@@ -99,16 +100,8 @@ export async function hasDamageMark(disk: Disk): Promise<boolean> {
   return (await disk.list(journalFolder)).includes('damaged')
 }
 
-/** Empties the file first, because a power cut can undo a removal. */
-export async function removeJournal(disk: Disk, name: string): Promise<void> {
-  const file = await disk.open(`${journalFolder}/${name}`)
-  try {
-    await file.truncate(0)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await disk.remove(`${journalFolder}/${name}`)
+export function removeJournal(disk: Disk, name: string): Promise<void> {
+  return removeDurably(disk, `${journalFolder}/${name}`)
 }
 
 async function rewrite(disk: Disk, path: string, entries: readonly JournalEntry[]): Promise<void> {

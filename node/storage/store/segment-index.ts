@@ -14,7 +14,7 @@ import type { Disk } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId } from '../../base/types.ts'
 import { headSigned, type SignedHead } from '../../base/wire/head.ts'
-import type { OpenFiles } from './files.ts'
+import { type OpenFiles, removeDurably } from './files.ts'
 import { indexPathOf } from './folder.ts'
 import { fileHeaderBytes, frameHeaderBytes, parseHead } from './frame.ts'
 import type { IndexEntry, LogIndex } from './log-index.ts'
@@ -68,20 +68,9 @@ export async function writeIndex({ disk, files }: LogParts, logIndex: LogIndex, 
   }
 }
 
-/**
- * Deletes a segment's index file. Call it before changing the segment. The file is emptied and synced first, because a
- * power cut could undo the deletion.
- */
-export async function dropIndex(disk: Disk, segment: Pick<Segment, 'path'>): Promise<void> {
-  const path = indexPathOf(segment.path)
-  const file = await disk.open(path)
-  try {
-    await file.truncate(0)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await disk.remove(path)
+/** Deletes a segment's index file. Call it before changing the segment. */
+export function dropIndex(disk: Disk, segment: Pick<Segment, 'path'>): Promise<void> {
+  return removeDurably(disk, indexPathOf(segment.path))
 }
 
 interface NumberedRow extends Row {

@@ -3,8 +3,7 @@
 import type { FeedId, PeerId, TopicName } from '../../../base/types.ts'
 import { openRecords, type RecordBatch } from '../../../base/wire/record.ts'
 import type { Opened } from '../../topic/message.ts'
-import type { MessageRun, Messages } from './calls.ts'
-import { decodeRun } from './calls.ts'
+import { decodeRun, type MessageRun, type Messages } from './calls.ts'
 
 /** The name of a queue, and the feed that stands for its log. A message's index in that feed is its offset. */
 export interface QueueRef {

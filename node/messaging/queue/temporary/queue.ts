@@ -15,15 +15,15 @@ import { isRefusing, type Rules } from '../rules.ts'
 import type { SharedMemory } from './memory.ts'
 import type { TemporaryBindings } from './queues.ts'
 import { Selections } from './selections.ts'
-import type {
-  QueueCounts,
-  SharedQueue,
-  TemporaryConsumer,
-  TemporaryMessage,
-  TemporaryRecord,
-  TemporarySendOptions,
+import {
+  BaseRecord,
+  type QueueCounts,
+  type SharedQueue,
+  type TemporaryConsumer,
+  type TemporaryMessage,
+  type TemporaryRecord,
+  type TemporarySendOptions,
 } from './shared-queue.ts'
-import { BaseRecord } from './shared-queue.ts'
 import { WaitingMessages } from './waiting.ts'
 
 /** The dependencies of a temporary queue. */
