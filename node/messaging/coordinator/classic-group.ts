@@ -24,13 +24,10 @@ export interface JoinRequest extends MemberInfo {
   readonly owned?: readonly PartitionKey[] | undefined
 }
 
-export interface Joined {
+export interface Joined extends Pick<StoredClassicGroup, 'protocolType' | 'protocol' | 'leader'> {
   readonly id: string
   /** -1 if the member must join again with `id`. */
   readonly generation: number
-  readonly protocolType: string
-  readonly protocol: string
-  readonly leader: string
   /** Set if the leader is a static member that has returned. The assignment then stays as it is. */
   readonly keepsAssignment?: boolean
   /** Empty unless the receiver is the leader. */

@@ -17,17 +17,14 @@ import { decodeMembers, type MemberList, memberIdOf, memberPrefix, peerOfMember 
 import { Progress, progressPrefix } from '../log-progress/progress.ts'
 import { Redriven, redrivenPrefix } from '../log-progress/redriven.ts'
 import type { GroupContext } from './groups.ts'
-import { Holding, type LogDelivery } from './holding.ts'
+import { Holding, type HoldingOptions, type LogDelivery } from './holding.ts'
 import type { OpenRecord } from './window.ts'
 
-export interface LogMemberOptions {
+export interface LogMemberOptions extends Pick<HoldingOptions, 'group' | 'leaseMs' | 'maxReceives'> {
   readonly logs: GroupContext
   readonly log: TopicName
-  readonly group: string
   /** Returns the topic that stores a partition of the log. */
   topicOf(partition: number): TopicName
-  readonly leaseMs: number
-  readonly maxReceives: number
   /** Returns the offset of the first record that was appended at or after `time`. */
   startOf(copy: Replica, time: Date): Promise<number>
   sendToDeadLetters(partition: number, record: OpenRecord, reason: DeadReason, attempts: number): Promise<void>

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { closedError, GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, Random, Timer } from '../../base/ports.ts'
+import type { Timer } from '../../base/ports.ts'
 import { awaitedElsewhere, expecting, operatingErrors, sendErrors, settleErrors } from '../../base/tasks.ts'
 import type {
   GroupSettings,
@@ -21,11 +21,11 @@ import { checkObject, checkOptions } from '../../base/validate.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import { type PassingKind, parseTopic, passingTopicOf } from '../../base/wire/topic.ts'
 import { Consumer } from '../group/delivery/consumer.ts'
-import type { Groups } from '../group/groups.ts'
 import type { Member } from '../group/member.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import type { Topics } from '../topic/topics.ts'
 import { attributesOf, headersOf } from './headers.ts'
+import type { RuleKeepingOptions } from './rule-keeping.ts'
 import { checkHeaders, givenHeaders } from './settings.ts'
 
 const replyTo = 'grapevine-reply-to'
@@ -58,12 +58,8 @@ const settings: GroupSettings = {
 const groupName = '_respond'
 const bytes = codecOf('bytes')
 
-export interface RequestsOptions {
-  me: PeerId
-  groups: Groups
+export interface RequestsOptions extends Pick<RuleKeepingOptions, 'me' | 'groups' | 'clock' | 'random'> {
   topics: Topics
-  clock: Clock
-  random: Random
 }
 
 interface Answer {

@@ -12,16 +12,13 @@ import { WireError } from '../../base/wire/error.ts'
 import type { FrameOf } from '../../base/wire/frame.ts'
 import { type Batch, openHead } from '../../base/wire/head.ts'
 import { type AnnouncedBatch, HeadGossip, type HeadGossipOptions } from './gossip.ts'
-import type { Holdings } from './holdings.ts'
 import { judgeHead } from './judge.ts'
-import type { LinkedFriends } from './linked-friends.ts'
-import type { PendingHeads, Settle } from './pending-heads.ts'
-import type { Replicator } from './replicator.ts'
+import type { Settle } from './pending-heads.ts'
+import type { Replicator, ReplicatorOptions } from './replicator.ts'
 
-export interface BroadcastOptions extends Omit<HeadGossipOptions, 'onAnnounced'> {
-  friends: LinkedFriends
-  holdings: Holdings
-  pendingHeads: PendingHeads
+export interface BroadcastOptions
+  extends Omit<HeadGossipOptions, 'onAnnounced'>,
+    Pick<ReplicatorOptions, 'friends' | 'holdings' | 'pendingHeads'> {
   replicator: Replicator
 }
 

@@ -1,7 +1,6 @@
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
-import type { TopicLog } from '../../../storage/store/topic-log.ts'
-import type { Backlog } from './backlog.ts'
+import type { MissedRecordsOptions } from './missed-records.ts'
 import type { OpenRecords } from './open-records.ts'
 import { laneOf } from './queued-record.ts'
 
@@ -11,11 +10,8 @@ import { laneOf } from './queued-record.ts'
  */
 export type StoppedAt = 'queueDelayedMax' | 'groupBlockedMax'
 
-export interface ReadLimitOptions {
-  log: TopicLog
+export interface ReadLimitOptions extends Pick<MissedRecordsOptions, 'log' | 'backlog' | 'isOurs'> {
   clock: Clock
-  backlog: Backlog
-  isOurs(slot: number): boolean
 }
 
 export class ReadLimit {

@@ -1,6 +1,6 @@
 /** Presents the records of a queue's log as records of the queue's topic. */
 
-import type { FeedId, PeerId, TopicName } from '../../../base/types.ts'
+import type { FeedId, TopicName } from '../../../base/types.ts'
 import { openRecords, type RecordBatch } from '../../../base/wire/record.ts'
 import type { Opened } from '../../topic/message.ts'
 import { decodeRun, type MessageRun, type Messages } from './calls.ts'
@@ -11,12 +11,9 @@ export interface QueueRef {
   readonly feed: FeedId
 }
 
-interface Place {
+interface Place extends Pick<MessageRun, 'offset' | 'time' | 'author'> {
   readonly records: RecordBatch
   readonly at: number
-  readonly offset: number
-  readonly time: number
-  readonly author: PeerId
 }
 
 /** Each message counts as a batch of its own, because a subscription's start is stored as the number of a batch. */

@@ -5,16 +5,14 @@
 import { GrapevineError, isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { TypedBindOptions } from '../../../base/message/properties.ts'
-import type { Random, Timer } from '../../../base/ports.ts'
+import type { Timer } from '../../../base/ports.ts'
 import { diskErrors, operatingErrors, sendErrors } from '../../../base/tasks.ts'
 import type { DeadReason, PeerId, PublishOptions } from '../../../base/types.ts'
 import { invalidOption } from '../../../base/validate.ts'
 import { shown } from '../../../base/wire/given.ts'
 import type { Entry } from '../../../cluster/registry/entry.ts'
-import type { Registry, RegistrySync } from '../../../cluster/registry/registry.ts'
 import type { OnLimit } from '../../topic/stall-alerts.ts'
-import type { NameRace } from '../name-race.ts'
-import type { Policies } from '../policies.ts'
+import type { RuleKeepingOptions } from '../rule-keeping.ts'
 import { noRules, type Rules } from '../rules.ts'
 import { Announcements } from './announcements.ts'
 import { SharedMemory } from './memory.ts'
@@ -38,12 +36,10 @@ export interface TemporaryBindings {
   onDeleted(queue: TemporaryQueue): void
 }
 
-export interface TemporaryQueuesOptions extends Omit<QueueTransportOptions, 'onMessage'>, Pick<RegistrySync, 'tell'> {
-  random: Random
-  registry: Registry
+export interface TemporaryQueuesOptions
+  extends Omit<QueueTransportOptions, 'onMessage'>,
+    Pick<RuleKeepingOptions, 'tell' | 'random' | 'registry' | 'race' | 'policies'> {
   bindings: TemporaryBindings
-  race: NameRace
-  policies: Policies
   onLimit: OnLimit
   onDead(queue: string, rules: Rules, message: TemporaryMessage, reason: DeadReason): void
   /**

@@ -6,17 +6,22 @@ import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { TypedBindOptions } from '../../../base/message/properties.ts'
 import type { Selector } from '../../../base/message/selector/selector.ts'
-import type { Clock, Random } from '../../../base/ports.ts'
+import type { Random } from '../../../base/ports.ts'
 import type { PeerId } from '../../../base/types.ts'
 import type { QueueReply, QueueRequest } from './message.ts'
-import type { QueueCounts, SharedQueue, TemporaryConsumer, TemporaryMessage, TemporaryRecord } from './shared-queue.ts'
-import { BaseRecord } from './shared-queue.ts'
+import type { TemporaryQueueParts } from './queue.ts'
+import {
+  BaseRecord,
+  type QueueCounts,
+  type SharedQueue,
+  type TemporaryConsumer,
+  type TemporaryMessage,
+  type TemporaryRecord,
+} from './shared-queue.ts'
 
 type How = 'ack' | 'nack' | 'reject' | 'unused'
 
-export interface RemoteQueueParts {
-  name: string
-  about: string
+export interface RemoteQueueParts extends Pick<TemporaryQueueParts, 'name' | 'about' | 'clock'> {
   peer: PeerId
   /** The id by which the other peer knows the queue. */
   target: string
@@ -24,7 +29,6 @@ export interface RemoteQueueParts {
   admitsConsumers: boolean
   /** A number that changes each time this peer restarts. We send it to the other peer with our requests for records. */
   run: number | undefined
-  clock: Clock
   random: Random
   isDeleted(): boolean
   request(request: QueueRequest): void

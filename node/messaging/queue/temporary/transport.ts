@@ -5,7 +5,7 @@
  */
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import type { Clock, Timer } from '../../../base/ports.ts'
+import type { Timer } from '../../../base/ports.ts'
 import { diskErrors, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, PublishOptions, Subscription, Topic, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
@@ -15,16 +15,14 @@ import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
 import { codecOf } from '../../topic/codec.ts'
 import type { ReplicaPlacement } from '../../topic/placement.ts'
 import type { Topics } from '../../topic/topics.ts'
+import type { RuleKeepingOptions } from '../rule-keeping.ts'
 import { decodeMessage, encodeMessage, type PeerMessage } from './message.ts'
 import { Resender } from './resender.ts'
 
-export interface QueueTransportOptions {
-  me: PeerId
+export interface QueueTransportOptions extends Pick<RuleKeepingOptions, 'me' | 'clock' | 'isHere'> {
   topics: Topics
   topicRegistry: TopicRegistry
   placement: Pick<ReplicaPlacement, 'held'>
-  clock: Clock
-  isHere(peer: PeerId): boolean
   onMessage(from: PeerId, message: PeerMessage): void
 }
 
