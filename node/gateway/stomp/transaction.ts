@@ -63,9 +63,7 @@ export class Transaction {
 
   #end(outcome: 'settled' | 'restored'): void {
     const bySubscription = new Map<Subscription, Pending[]>()
-    for (const entry of this.#settled) {
-      getOrAdd(bySubscription, entry.subscription, () => []).push(entry)
-    }
+    for (const entry of this.#settled) getOrAdd(bySubscription, entry.subscription, () => []).push(entry)
     for (const [subscription, entries] of bySubscription) {
       if (outcome === 'restored') subscription.restore(entries)
       subscription.addInTransactions(-entries.length)
