@@ -10,14 +10,8 @@ import type { Random } from '../../../base/ports.ts'
 import type { PeerId } from '../../../base/types.ts'
 import type { QueueReply, QueueRequest } from './message.ts'
 import type { TemporaryQueueParts } from './queue.ts'
-import {
-  BaseRecord,
-  type QueueCounts,
-  type SharedQueue,
-  type TemporaryConsumer,
-  type TemporaryMessage,
-  type TemporaryRecord,
-} from './shared-queue.ts'
+import type { QueueCounts, SharedQueue, TemporaryConsumer, TemporaryMessage, TemporaryRecord } from './shared-queue.ts'
+import { BaseRecord } from './shared-queue.ts'
 
 type How = 'ack' | 'nack' | 'reject' | 'unused'
 
