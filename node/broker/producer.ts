@@ -6,6 +6,7 @@
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Outgoing, PublishOptions, TopicName } from '../base/types.ts'
+import { getOrAdd } from '../base/wire/maps.ts'
 import type { Outcomes } from '../messaging/topic/sender.ts'
 import { type Destination, Destinations, overheadOf, type Target, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
@@ -223,11 +224,7 @@ export class Producer {
   #collect(target: Target, body: Uint8Array, tag: number): void {
     const { name, key, headers, overhead } = target
     const value = valueFor(target, body)
-    let batch = this.#batches.get(name)
-    if (batch === undefined) {
-      batch = { records: [], tags: [], bytes: 0 }
-      this.#batches.set(name, batch)
-    }
+    const batch = getOrAdd(this.#batches, name, () => ({ records: [], tags: [], bytes: 0 }))
     batch.records.push({ value, key, headers })
     batch.tags.push(tag)
     batch.bytes += body.length + overhead

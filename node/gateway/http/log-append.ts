@@ -1,8 +1,10 @@
 /** Serves the WebSocket `/v1/log/appends`. Pauses the socket while too many bytes are waiting to be committed. */
+
 import type { WebSocket } from 'ws'
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { LogPlace } from '../../base/types.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import type { ApiBroker, BrokerLog } from './broker.ts'
 import { Channel } from './channel.ts'
 import { badRequest, failureOf } from './failures.ts'
@@ -60,9 +62,8 @@ class AppendSession {
   #logOf(name: string): BrokerLog {
     const known = this.#logs.get(name)
     if (known !== undefined) return known
-    if (this.#logs.size >= limits.apiLogsMax) this.#logs.delete(this.#logs.keys().next().value as string)
     const log = this.#broker.log(name)
-    this.#logs.set(name, log)
+    setBounded(this.#logs, name, log, limits.apiLogsMax)
     return log
   }
 

@@ -6,26 +6,11 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
-import type { PeerId, TopicName } from '../../base/types.ts'
+import type { TopicName } from '../../base/types.ts'
+import type { LogContext } from '../log/context.ts'
 import type { Register } from '../log/state/registers.ts'
 import type { MemberReport } from '../log/transport/message.ts'
-import type { RegisterAnswer } from '../log/transport/register-requests.ts'
 import { assign, decodeMembers, encodeMembers, type GroupMemberEntry, peerOfMember } from '../log-progress/members.ts'
-
-export interface CoordinatorOptions {
-  readonly clock: Clock
-  /** Returns the committed value of a register (a named value of the partition) from this peer's replica. */
-  committed(topic: TopicName, name: string): Register | undefined
-  /** Returns the current term, or undefined if this peer is not the partition's leader. */
-  termOf(topic: TopicName): number | undefined
-  partitionsOf(topic: TopicName): number
-  set(topic: TopicName, name: string, expect: number, value: Uint8Array): Promise<RegisterAnswer>
-  /** Returns the milliseconds since a peer's last message. Undefined for this peer and for unknown peers. */
-  silentMs(peer: PeerId): number | undefined
-  /** Called after a member list has changed. `peers` are the peers that run the group's members. */
-  onChanged(topic: TopicName, peers: ReadonlySet<PeerId>): void
-}
 
 /** A period in which this process was suspended or too busy to receive heartbeats. */
 interface Pause {
@@ -50,13 +35,13 @@ interface Watched {
 }
 
 export class Coordinator {
-  readonly #options: CoordinatorOptions
+  readonly #logs: LogContext
   readonly #groups = new Map<string, Watched>()
   #lookedAt = 0
   #pauses: readonly Pause[] = []
 
-  constructor(options: CoordinatorOptions) {
-    this.#options = options
+  constructor(logs: LogContext) {
+    this.#logs = logs
   }
 
   /**
@@ -64,21 +49,20 @@ export class Coordinator {
    * undefined if the group was deleted.
    */
   async onReport(topic: TopicName, name: string, report: MemberReport): Promise<Register | undefined> {
-    const { committed, clock } = this.#options
-    if (committed(topic, name) === undefined && !report.isNew) return undefined
+    if (this.#committed(topic, name) === undefined && !report.isNew) return undefined
     const group = this.#groupOf(topic, name)
     if (group === undefined) return undefined
     const { id, leaseMs, isLeaving } = report
     if (isLeaving) group.heard.delete(id)
-    else group.heard.set(id, { at: clock.now(), leaseMs })
-    const isListed = decodeMembers(committed(topic, name)).members.some((member) => member.id === id)
+    else group.heard.set(id, { at: this.#logs.steady.now(), leaseMs })
+    const isListed = decodeMembers(this.#committed(topic, name)).members.some((member) => member.id === id)
     if (isListed === isLeaving) await this.#rebalance(group, isLeaving ? id : undefined)
-    return committed(topic, name)
+    return this.#committed(topic, name)
   }
 
   /** Removes the members whose leases have expired. Call this every `limits.logTickMs`. */
   tick(): void {
-    const now = this.#options.clock.now()
+    const now = this.#logs.steady.now()
     const ms = now - this.#lookedAt
     if (ms > limits.logGroupReportMs) this.#pauses = [...this.#pauses.slice(1 - pausesMax), { endedAt: now, ms }]
     this.#lookedAt = now
@@ -86,19 +70,27 @@ export class Coordinator {
       const { topic, name, term, changing } = group
       if (changing !== undefined) continue
       // Stop tracking the group if the leadership has changed or the group was deleted.
-      if (this.#options.termOf(topic) !== term || this.#options.committed(topic, name) === undefined)
-        this.#groups.delete(key)
-      else this.#rebalance(group).catch(this.#options.clock.tasks.reporting('rebalance a group'))
+      if (this.#termOf(topic) !== term || this.#committed(topic, name) === undefined) this.#groups.delete(key)
+      else this.#rebalance(group).catch(this.#logs.steady.tasks.reporting('rebalance a group'))
     }
+  }
+
+  #committed(topic: TopicName, name: string): Register | undefined {
+    return this.#logs.partition(topic)?.registers.committed(name)
+  }
+
+  #termOf(topic: TopicName): number | undefined {
+    const partition = this.#logs.partition(topic)
+    return partition?.isOpeningCommitted ? partition.term : undefined
   }
 
   #groupOf(topic: TopicName, name: string): Watched | undefined {
     const key = `${topic} ${name}`
-    const term = this.#options.termOf(topic)
+    const term = this.#termOf(topic)
     if (term === undefined) return undefined
     const known = this.#groups.get(key)
     if (known?.term === term) return known
-    const since = this.#options.clock.now()
+    const since = this.#logs.steady.now()
     const group = { topic, name, term, since, heard: new Map(), changing: undefined }
     this.#groups.set(key, group)
     return group
@@ -109,17 +101,17 @@ export class Coordinator {
    */
   async #rebalance(group: Watched, leaver?: string): Promise<void> {
     while (group.changing !== undefined) await group.changing
-    const { committed, partitionsOf, set } = this.#options
     const { topic, name } = group
-    const { version, members } = decodeMembers(committed(topic, name))
+    const count = this.#logs.entries.ofTopic(topic)?.partitions ?? 0
+    const { version, members } = decodeMembers(this.#committed(topic, name))
     const wanted = this.#liveMembers(group, members).filter(({ id }) => id !== leaver)
     const assigned = members.reduce((sum, { partitions }) => sum + partitions.length, 0)
-    const hasGrown = members.length > 0 && assigned < partitionsOf(topic)
+    const hasGrown = members.length > 0 && assigned < count
     if (!hasGrown && wanted.length === members.length && wanted.every(({ id }, at) => id === members[at]?.id)) return
-    const value = encodeMembers(assign(wanted, partitionsOf(topic)), version)
+    const value = encodeMembers(assign(wanted, count), version)
     const peers = new Set(wanted.map(({ id }) => peerOfMember(id)))
-    group.changing = set(topic, name, version, value).then(
-      () => this.#options.onChanged(topic, peers),
+    group.changing = this.#logs.setRegister(topic, { name, expect: version, value }).then(
+      () => this.#logs.registers.notify(topic, peers),
       // The write fails if this leader has lost its majority. The next leader starts from the committed list.
       () => undefined,
     )
@@ -128,13 +120,12 @@ export class Coordinator {
   }
 
   #liveMembers({ heard, since }: Watched, members: readonly GroupMemberEntry[]): GroupMemberEntry[] {
-    const { clock, silentMs } = this.#options
-    const now = clock.now()
+    const now = this.#logs.steady.now()
     const staying = members.filter(({ id, leaseMs }) => {
       // A member that we have not heard from yet may have sent its heartbeats to the previous leader. So its lease
       // starts at `since`, when we began to track the group. If the member's peer fell silent before `since`, the lease
       // starts at that peer's last message.
-      const at = heard.get(id)?.at ?? Math.min(since, now - (silentMs(peerOfMember(id)) ?? 0))
+      const at = heard.get(id)?.at ?? Math.min(since, now - (this.#logs.silentMs(peerOfMember(id)) ?? 0))
       return now - at - this.#pausedSince(at) < leaseMs
     })
     const known = new Set(members.map(({ id }) => id))

@@ -38,18 +38,7 @@ export class LogGroups {
     this.#logs = logs
     this.dead = dead
     logs.calls.serve(groupsCall, ({ registers }) => ({ groups: groupsIn(registers.names()) }))
-    this.coordinator = new Coordinator({
-      clock: logs.steady,
-      committed: (topic, name) => logs.partition(topic)?.registers.committed(name),
-      termOf: (topic) => {
-        const partition = logs.partition(topic)
-        return partition?.isOpeningCommitted ? partition.term : undefined
-      },
-      partitionsOf: (topic) => logs.entries.ofTopic(topic)?.partitions ?? 0,
-      set: (topic, name, expect, value) => logs.setRegister(topic, { name, expect, value }),
-      silentMs: (peer) => logs.silentMs(peer),
-      onChanged: (topic, peers) => logs.registers.notify(topic, peers),
-    })
+    this.coordinator = new Coordinator(logs)
   }
 
   /** See `BacklogSources.neededElsewhere`. */

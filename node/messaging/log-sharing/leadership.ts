@@ -29,7 +29,7 @@ export class Leadership {
   readonly #partition: BlockReplica
   readonly #period: object | undefined
   readonly #groups = new Map<string, Known>()
-  /** The ledgers that are being replaced or deleted. Their groups accept no calls until that is committed. */
+  /** The stores that are being replaced or deleted. Their groups accept no calls until that is committed. */
   readonly #replacing = new Map<string, { readonly store: ProgressStore; readonly saving: Promise<void> }>()
   /** The ids of the latest requests to skip a number of records, which must not be repeated. */
   #skips: string[] = []

@@ -7,15 +7,17 @@
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
-import type { TopicName } from '../../base/types.ts'
+import type { PeerId, TopicName } from '../../base/types.ts'
+import type { Members } from '../../cluster/members/members.ts'
 import type { Catalog } from './catalog.ts'
-import type { RuleKeepingOptions } from './rule-keeping.ts'
 import { deadLetterRouteOf, type Rules } from './rules.ts'
 import type { Usage } from './usage.ts'
 
-export interface DutiesOptions extends Pick<RuleKeepingOptions, 'me' | 'members'> {
+export interface DutiesOptions {
+  me: PeerId
   catalog: Catalog
   usage: Usage
+  members: Members
   /** A monotonic clock. */
   clock: Clock
   /** Opens each of the given queues, but only if this peer stores messages of that queue. */

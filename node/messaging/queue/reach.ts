@@ -1,12 +1,14 @@
 /** Tracks whether this peer would have heard of a change of a queue's rules. */
 import { limits } from '../../base/limits.ts'
-import type { Timer } from '../../base/ports.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
-import type { RuleKeepingOptions } from './rule-keeping.ts'
 
-export interface ReachOptions extends Pick<RuleKeepingOptions, 'me' | 'clock' | 'isHere'> {
+export interface ReachOptions {
+  me: PeerId
+  clock: Clock
   /** Returns the members that have a disk, whether they are present or absent. */
   peers(): PeerId[]
+  isHere(peer: PeerId): boolean
   onChange(): void
 }
 

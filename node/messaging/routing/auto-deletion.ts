@@ -4,15 +4,18 @@
  * the last two bindings, and each still saw the other binding.
  */
 import { limits } from '../../base/limits.ts'
-import type { Timer } from '../../base/ports.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
-import type { TopicName } from '../../base/types.ts'
+import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
-import type { RoutingOptions } from './routing.ts'
 
-export interface AutoDeletionOptions extends Pick<RoutingOptions, 'me' | 'clock' | 'registryFetched'> {
+export interface AutoDeletionOptions {
+  me: PeerId
+  clock: Clock
   /** Returns the exchange's registry entry if the exchange is auto-delete and has no bindings. */
   unboundEntryOf(exchange: TopicName): Entry | undefined
+  /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
+  registryFetched(): Promise<void>
   delete(exchange: TopicName): Promise<void>
 }
 

@@ -4,6 +4,8 @@
  * match a subject that begins with `$`.
  */
 
+import { getOrAdd } from '../../base/wire/maps.ts'
+
 class TreeNode<V> {
   children: Map<string, TreeNode<V>> | undefined
   value: V | undefined
@@ -23,11 +25,7 @@ export class SubjectTree<V> {
     let node = this.#root
     for (const level of path.split('/')) {
       node.children ??= new Map()
-      let child = node.children.get(level)
-      if (child === undefined) {
-        child = new TreeNode()
-        node.children.set(level, child)
-      }
+      const child = getOrAdd(node.children, level, () => new TreeNode())
       node = child
     }
     if (node.value === undefined) this.size++

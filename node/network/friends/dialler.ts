@@ -1,15 +1,16 @@
 /** Dials peers and join addresses with back-off, and tracks the addresses at which each peer can be reached. */
 import { multiaddr } from '@multiformats/multiaddr'
 import { limits } from '../../base/limits.ts'
+import type { Random } from '../../base/ports.ts'
 import type { JoinStatus, PeerId, UnreachedPeer } from '../../base/types.ts'
 import { setBounded, setRecent } from '../../base/wire/maps.ts'
 import { isRelayed, peerOf, relayOf, withoutPeerId } from '../host/address.ts'
 import { leadsToOurselves } from '../host/dns-discovery.ts'
+import type { Host } from '../host/host.ts'
 import { TwinError, takenAddressesIn } from '../host/transport.ts'
 import type { Card } from '../presence/card.ts'
 import type { Presence } from '../presence/presence.ts'
 import { Backoff } from './backoff.ts'
-import type { FriendsOptions } from './friends.ts'
 import type { KnownPeer, KnownPeers } from './known-peers.ts'
 import type { Join, Stranger } from './policy.ts'
 
@@ -23,10 +24,13 @@ interface JoinState {
   isRefused?: boolean
 }
 
-export interface DiallerOptions extends Pick<FriendsOptions, 'host' | 'random' | 'isRemoved'> {
+export interface DiallerOptions {
+  host: Host
   presence: Presence
   knownPeers: KnownPeers
+  random: Random
   onDialled: () => void
+  isRemoved(peer: PeerId): boolean
 }
 
 /**

@@ -1,18 +1,23 @@
 /** Collects the input for `policy.ts`. Lists are shuffled here, so that the policy needs no randomness of its own. */
 
 import { limits } from '../../base/limits.ts'
+import type { Random } from '../../base/ports.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
+import type { Host } from '../host/host.ts'
 import type { Card } from '../presence/card.ts'
+import type { Presence } from '../presence/presence.ts'
 import { randomSample } from './card-broadcast.ts'
 import type { Dialler } from './dialler.ts'
 import type { FriendTable } from './friend-table.ts'
-import type { FriendsOptions } from './friends.ts'
 import type { FriendView, Need, View } from './policy.ts'
 
-export interface ViewSources extends Pick<FriendsOptions, 'host' | 'cards' | 'random'> {
+export interface ViewSources {
+  host: Host
+  cards: Presence
   friendTable: FriendTable
   dialler: Dialler
   needs: ReadonlyMap<TopicName, number>
+  random: Random
   isInUse(peer: PeerId): boolean
 }
 

@@ -7,14 +7,15 @@ import {
   TopicValidatorResult,
 } from '@chainsafe/libp2p-gossipsub'
 import { limits } from '../../base/limits.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { decodeAnnouncement, encodeAnnouncement } from '../../base/wire/frame.ts'
 import { openHead, type SignedHead } from '../../base/wire/head.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import { bodyMatches } from '../../storage/feed/chain.ts'
+import type { Host } from '../host/host.ts'
 import type { Settle } from './pending-heads.ts'
-import type { SyncOptions } from './sync.ts'
 
 /** A head that arrived unrequested. The body is included unless it is large. */
 export interface AnnouncedBatch {
@@ -24,7 +25,10 @@ export interface AnnouncedBatch {
   readonly isPatient: boolean
 }
 
-export interface HeadGossipOptions extends Pick<SyncOptions, 'host' | 'mesh' | 'clock'> {
+export interface HeadGossipOptions {
+  host: Host
+  clock: Clock
+  mesh: string
   carriersOf(topic: TopicName): readonly PeerId[]
   onAnnounced(topic: TopicName, batch: AnnouncedBatch, source: PeerId, settle: Settle): void
   onMisbehaved(peer: PeerId, reason: string): void

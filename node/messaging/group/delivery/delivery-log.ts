@@ -252,7 +252,7 @@ export class DeliveryLog {
  */
 function feedsOf(attempts: readonly Delivery[], acks: readonly Ack[], progress: Progress): FeedDeliveries[] {
   const feeds = new Map<FeedId, FeedDeliveries>()
-  const deliveriesOf = (feed: FeedId) => getOrAdd(feeds, feed, () => [feed, [], []])
+  const deliveriesOf = (feed: FeedId) => getOrAdd(feeds, feed, (): FeedDeliveries => [feed, [], []])
   for (const some of bySlot(attempts)) {
     const { feed, slot } = some[0] as Delivery
     const runs = deliveriesOf(feed)[1]

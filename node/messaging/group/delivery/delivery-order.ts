@@ -3,8 +3,10 @@
  * sequence of records that must be delivered one after another, such as the records of one key. Pure. See
  * docs/internals/queues.md, "Redelivery and order".
  */
+
 import { limits } from '../../../base/limits.ts'
 import type { GroupSettings } from '../../../base/types.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { isKeyLane, Lane, QueuedRecord } from './queued-record.ts'
 import { byPlace, ReadyQueue } from './ready-queue.ts'
 
@@ -52,11 +54,7 @@ export class DeliveryOrder {
   }
 
   laneOf(key: string): Lane {
-    const known = this.#lanes.get(key)
-    if (known !== undefined) return known
-    const lane = new Lane(key)
-    this.#lanes.set(key, lane)
-    return lane
+    return getOrAdd(this.#lanes, key, (its) => new Lane(its))
   }
 
   add(record: QueuedRecord): void {

@@ -44,7 +44,7 @@ export class DoubleDeliveries {
       for (const [feed, slots] of generation)
         for (const [slot, some] of slots)
           for (const { by, indexes } of some) {
-            const known = getOrAdd(all, `${by} ${feed}`, () => [by, feed, []])
+            const known = getOrAdd(all, `${by} ${feed}`, (): RecentDeliveries[number] => [by, feed, []])
             known[2].push([slot, indexes])
           }
     return [...all.values()]

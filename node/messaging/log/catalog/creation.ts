@@ -5,12 +5,13 @@ import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
+import { invalidOption } from '../../../base/validate.ts'
 import { type CheckedLogOptions, checkKeySettings, logConflict } from '../access/settings.ts'
 import { peerOf } from '../consensus/replica-id.ts'
 import type { LogsOptions } from '../options.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
-import { founderOf, type LogEntry, topicsOf } from './entries.ts'
-import { forgetGrowth, type GrowthParts, grow } from './growth.ts'
+import { founderOf, growthNameOf, type LogEntry, topicsOf } from './entries.ts'
+import { whyUndecided } from './naming.ts'
 
 export class Creation {
   readonly #logs: ReplicatedLogs
@@ -41,7 +42,7 @@ export class Creation {
   }
 
   async grow(entry: LogEntry, partitions: number): Promise<void> {
-    const grown = await grow(this.#growthParts, entry, partitions)
+    const grown = await this.#claimPartitions(entry, partitions)
     const added = topicsOf(grown).slice(entry.partitions)
     const topics = added.filter((topic) => founderOf(grown, topic) === this.#logs.me)
     await this.#found(grown, topics)
@@ -55,16 +56,44 @@ export class Creation {
   async delete(entry: LogEntry): Promise<void> {
     await this.#logs.entries.remove(entry)
     await Promise.all(topicsOf(entry).map((topic) => this.#options.topicRegistry.delete(topic)))
-    await forgetGrowth(this.#growthParts, entry)
+    const { claims } = this.#options
+    for (const name of (entry.founders ?? []).map(({ from }) => growthNameOf(entry.id, from))) {
+      await this.#logs.entries.put(name, '')
+      claims.release(name, () => true).catch(claims.tasks.reporting('release a claim', operatingErrors))
+    }
     this.#logs.naming
       .release(entry)
       .catch(this.#logs.clock.tasks.reporting('release the name of a log', operatingErrors))
   }
 
-  get #growthParts(): GrowthParts {
-    const hasOutdatedPeers = () =>
-      this.#logs.remotes?.alive().some((each) => this.#logs.remotes?.isOutdated(peerOf(each))) === true
-    return { entries: this.#logs.entries, claims: this.#options.claims, me: () => this.#logs.me, hasOutdatedPeers }
+  /**
+   * New partitions need one founder, who writes their first feeds. A claim decides the founder, and the registry entry
+   * `log-partitions/ID/FROM` then tells all peers about the partitions from `FROM` on.
+   */
+  async #claimPartitions(log: LogEntry, partitions: number): Promise<LogEntry> {
+    const { entries, me, remotes } = this.#logs
+    if (!Number.isInteger(partitions) || partitions < log.partitions || partitions > limits.logPartitionsMax)
+      throw invalidOption(
+        'partitions',
+        `takes a whole number from ${log.partitions} to ${limits.logPartitionsMax}: partitions cannot be removed`,
+      )
+    if (partitions > log.partitions && remotes?.alive().some((each) => remotes.isOutdated(peerOf(each))))
+      throw invalidOption('partitions', 'cannot change while a peer runs an earlier version: upgrade all peers first')
+    for (let current = log; ; ) {
+      if (current.partitions >= partitions) return current
+      const name = growthNameOf(log.id, current.partitions)
+      const value = JSON.stringify({ partitions, creator: me })
+      const result = await this.#options.claims.claim(name, { value, timeoutMs: limits.confirmTimeoutMs })
+      if (result.outcome !== 'won' && result.outcome !== 'lost') {
+        const missing = result.outcome === 'unknown' ? [...result.missing] : []
+        const message = `partitions cannot be added to log ${log.name} ${whyUndecided(missing)}`
+        throw new GrapevineError('NoMajority', message, { log: log.name, partition: current.partitions, missing })
+      }
+      await entries.put(name, result.owner.value)
+      const grown = entries.find(`${log.name}@${log.id}`)
+      if (grown === undefined) throw new GrapevineError('NoLog', `log ${log.name} was deleted`, { log: log.name })
+      current = grown
+    }
   }
 
   /** Opens new partitions, and resolves when their first batches are on this peer's disk. */
