@@ -9,9 +9,9 @@ import {
   type Peer,
   type UserSummary,
 } from '../node/index.ts'
-import { isJson, parseExactly } from './document.ts'
+import { isJson, parseExactly } from './input/document.ts'
+import { readTextFile } from './input/text.ts'
 import { tell } from './output.ts'
-import { readTextFile } from './text.ts'
 
 export interface DefinitionsFile {
   readonly definitions: unknown

@@ -37,7 +37,7 @@ if (major < 22 || (major === 22 && minor < 18)) {
 }
 
 async function start(): Promise<void> {
-  if (process.argv[2] === 'up') (await import('./young-generation.ts')).holdYoungGeneration()
+  if (process.argv[2] === 'up') (await import('./process/young-generation.ts')).holdYoungGeneration()
   // The cache halves the CPU time of a start. It is valid for one set of V8 flags, so `up` has its own.
   if (hasRoomForCache()) module.enableCompileCache()
   await (await import('./program.ts')).run(process.argv.slice(2))

@@ -39,13 +39,13 @@ import { addWhy } from './command/why.ts'
 import { complete } from './completion/complete.ts'
 import { ConfigurableCommand } from './config/command.ts'
 import { namedVariableOf } from './config/environment.ts'
-import { examplesOf } from './example.ts'
-import { commandFirst } from './leading-options.ts'
-import { addNoun, type Noun } from './noun.ts'
+import { examplesOf } from './help/example.ts'
+import { suggestionFor } from './help/suggestion.ts'
+import { addNoun, type Noun } from './noun/noun.ts'
 import { addOldCommands } from './old/commands.ts'
+import { commandFirst } from './options/leading-options.ts'
+import { addGeneralOption, generalHeading } from './options/shared-options.ts'
 import { beQuiet, isBrokenPipe, paint, stdoutClosed, tell } from './output.ts'
-import { addGeneralOption, generalHeading } from './shared-options.ts'
-import { suggestionFor } from './suggestion.ts'
 
 /**
  * The commands, by their heading in the help. The order also decides which command validates an option at the top

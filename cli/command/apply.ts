@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { applyDefinitions, definitionsOf } from '../../node/index.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { readDefinitions } from '../definitions.ts'
 import { printImported } from '../exchange/definitions.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
-import { addPlaceOptions } from '../shared-options.ts'
 
 export function addApply(program: Command): void {
   const command = program

@@ -11,13 +11,13 @@ import {
   restoreBackup,
   verifyBackup,
 } from '../../node/index.ts'
-import { folder, knownFolder } from '../argument.ts'
-import { defaultFolder, runningIn, upIn } from '../folder.ts'
-import { openPeer, type PlaceOptions } from '../open.ts'
+import type { Wanted } from '../backup/restore-one.ts'
+import { defaultFolder, runningIn, upIn } from '../connect/folder.ts'
+import { openPeer, type PlaceOptions } from '../connect/open.ts'
+import { folder, knownFolder } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { byteText, countOf, note, tell, writeJson } from '../output.ts'
-import type { Wanted } from '../restore-one.ts'
-import { addPlaceOptions } from '../shared-options.ts'
-import { stopSignal } from '../stop.ts'
+import { stopSignal } from '../process/stop.ts'
 
 interface RestoreArguments {
   data?: string
@@ -121,7 +121,7 @@ function tellMissing(missing: readonly Omission[]): void {
 
 async function restorePart(file: string, kind: Wanted['kind'], options: RestoreArguments): Promise<void> {
   const { data, json, [kind]: name = '', as = name, namespace = '/' } = options
-  const { restoreOne } = await import('../restore-one.ts')
+  const { restoreOne } = await import('../backup/restore-one.ts')
   const signal = stopSignal()
   if ((await runningIn(data ?? defaultFolder())) === undefined) {
     const message = `no peer runs in ${data ?? defaultFolder()}: give the data directory of a running peer with --data`

@@ -1,11 +1,11 @@
 import { availableParallelism, cpus, loadavg, tmpdir } from 'node:os'
 import { type Command, InvalidArgumentError } from 'commander'
 import { limits } from '../../node/index.ts'
-import { atLeastOne, size } from '../argument.ts'
 import { BenchFleet } from '../bench/fleet.ts'
 import { type Disk, examineDisk, type Figures, measure, type Rate } from '../bench/measure.ts'
+import { atLeastOne, size } from '../options/argument.ts'
 import { byteText, countOf, note, table, write, writeJson } from '../output.ts'
-import { aborted, stopSignal } from '../stop.ts'
+import { aborted, stopSignal } from '../process/stop.ts'
 
 interface BenchOptions {
   size: number

@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { type GroupOptions, isError, limits } from '../../node/index.ts'
+import { findsOthers, type Opened } from '../connect/open.ts'
 import { addConsumerOptions, addGroupSettings, execVariables } from '../consume/options.ts'
 import { type ConsumerArguments, type OpenedGroup, runConsumer } from '../consume/run.ts'
 import { groupOptionsOf } from '../group/find.ts'
-import { findsOthers, type Opened } from '../open.ts'
-import { addPlaceOptions } from '../shared-options.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 
 interface ConsumeOptions extends ConsumerArguments, GroupOptions {
   group: string

@@ -4,11 +4,11 @@ import { resolve } from 'node:path'
 import { clearLine, cursorTo } from 'node:readline'
 import { type Command, Option } from 'commander'
 import type { PeerProcess } from '../../sim/index.ts'
-import { atLeastOne, duration } from '../argument.ts'
-import { openInBrowser } from '../browser.ts'
 import { Demo, type DemoCounts } from '../demo/demo.ts'
+import { atLeastOne, duration } from '../options/argument.ts'
 import { note, paint, showsProgress, tell, writeJson } from '../output.ts'
-import { aborted, stopSignal } from '../stop.ts'
+import { openInBrowser } from '../process/browser.ts'
+import { aborted, stopSignal } from '../process/stop.ts'
 
 interface DemoOptions {
   peers: number

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import type { Finding } from '../../node/base/diagnosis/diagnosis.ts'
-import { duration } from '../argument.ts'
 import { diagnose } from '../doctor/diagnose.ts'
 import { examine, type Target } from '../doctor/examine.ts'
+import { duration } from '../options/argument.ts'
 import { cellOf, paint, write, writeJson } from '../output.ts'
 
 export function addDoctor(program: Command): void {

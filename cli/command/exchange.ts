@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander'
-import { header } from '../argument.ts'
 import { changeBinding, create, remove, set } from '../exchange/change.ts'
 import { exportAll, importFile } from '../exchange/definitions.ts'
 import { publish } from '../exchange/publish.ts'
 import { list, show } from '../exchange/show.ts'
-import type { Noun } from '../noun.ts'
-import { argumentOf } from '../text.ts'
+import { argumentOf } from '../input/text.ts'
+import type { Noun } from '../noun/noun.ts'
+import { header } from '../options/argument.ts'
 
 const alternate = 'the exchange that receives the messages that match no binding'
 

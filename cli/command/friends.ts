@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { knownFolder } from '../argument.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { knownFolder } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { agoText, note, table, write, writeJson } from '../output.ts'
-import { addPlaceOptions } from '../shared-options.ts'
 
 export function addFriends(program: Command): void {
   addPlaceOptions(

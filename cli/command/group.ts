@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander'
-import { atLeastOne, start } from '../argument.ts'
 import { addGroupSettings, groupOptions } from '../consume/options.ts'
 import { create, remove, set } from '../group/change.ts'
 import { dead, redrive, seek } from '../group/records.ts'
 import { list, show } from '../group/show.ts'
-import type { Noun } from '../noun.ts'
+import type { Noun } from '../noun/noun.ts'
+import { atLeastOne, start } from '../options/argument.ts'
 
 export const group: Noun = {
   name: 'group',

@@ -1,10 +1,10 @@
 import { Argument, type Command } from 'commander'
 import { durationText } from '../../node/base/diagnosis/diagnosis.ts'
 import type { ClusterInventory, InventoryConsumer, InventoryItem, PeerId } from '../../node/index.ts'
-import { knownFolder } from '../argument.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { knownFolder } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { agoText, byteText, peerText, table, write, writeJson } from '../output.ts'
-import { addPlaceOptions } from '../shared-options.ts'
 
 type Cell = string | number | undefined
 type Table = [heads: string[], rows: Cell[][]]

@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander'
-import { period } from '../argument.ts'
+import { period } from '../options/argument.ts'
+import { apiDescription } from '../options/shared-options.ts'
 import { write, writeJson } from '../output.ts'
 import { createInvite, type InviteOptions } from '../peer/invite.ts'
-import { apiDescription } from '../shared-options.ts'
 
 export function addInvite(program: Command): void {
   const mesh = 'the cluster secret, needed only if the command cannot read the data directory of the peer'

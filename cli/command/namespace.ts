@@ -1,12 +1,12 @@
 import { Option } from 'commander'
 import type { NamespaceSummary, QueueEngineName } from '../../node/index.ts'
-import { mayDelete } from '../confirm.ts'
-import { noteCreated, reportDeleted, requireSameSettings } from '../existing.ts'
-import { type Limit, limitsOf } from '../keeping.ts'
-import type { Noun } from '../noun.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'
+import type { Noun } from '../noun/noun.ts'
+import { type Limit, limitsOf } from '../options/keeping.ts'
+import { addQuotaOptions, type QuotaOptions, quotaIn, quotaRows } from '../options/quota.ts'
 import { table, write, writeJson } from '../output.ts'
-import { addQuotaOptions, type QuotaOptions, quotaIn, quotaRows } from '../quota.ts'
 
 const contents = ['topics', 'queues', 'exchanges', 'logs', 'policies', 'users'] as const
 

@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { GrapevineError, pageLink } from '../../node/index.ts'
-import { openInBrowser } from '../browser.ts'
-import { defaultFolder, upIn } from '../folder.ts'
-import { type PlaceOptions, withRunningApi } from '../open.ts'
+import { defaultFolder, upIn } from '../connect/folder.ts'
+import { type PlaceOptions, withRunningApi } from '../connect/open.ts'
+import { apiDescription } from '../options/shared-options.ts'
 import { note, write, writeJson } from '../output.ts'
-import { apiDescription } from '../shared-options.ts'
+import { openInBrowser } from '../process/browser.ts'
 
 interface OpenOptions extends Pick<PlaceOptions, 'api' | 'data' | 'json'> {
   print?: boolean

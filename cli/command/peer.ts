@@ -1,6 +1,6 @@
 import { Option } from 'commander'
-import { period, size } from '../argument.ts'
-import type { Noun, Verb } from '../noun.ts'
+import type { Noun, Verb } from '../noun/noun.ts'
+import { period, size } from '../options/argument.ts'
 import { create } from '../peer/create.ts'
 import { remove } from '../peer/delete.ts'
 import { rebalance } from '../peer/rebalance.ts'

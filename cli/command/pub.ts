@@ -1,13 +1,13 @@
 import { type Command, Option } from 'commander'
 import type { PublishManyResult } from '../../node/index.ts'
-import { count, header, period } from '../argument.ts'
-import { confirmationsFor, findsOthers, openPeer, type PlaceOptions } from '../open.ts'
+import { confirmationsFor, findsOthers, openPeer, type PlaceOptions } from '../connect/open.ts'
+import { addSourceOptions, type SourceOptions, sourceOf, valuesDescription } from '../input/source.ts'
+import { argumentOf } from '../input/text.ts'
+import { count, header, period } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { note, tell, tellCount, tellIfUnexpected, writeJson } from '../output.ts'
-import { warnOfOtherKind } from '../publish-warning.ts'
-import { addPlaceOptions } from '../shared-options.ts'
-import { addSourceOptions, type SourceOptions, sourceOf, valuesDescription } from '../source.ts'
-import { stopSignal } from '../stop.ts'
-import { argumentOf } from '../text.ts'
+import { warnOfOtherKind } from '../print/publish-warning.ts'
+import { stopSignal } from '../process/stop.ts'
 
 interface PubOptions extends PlaceOptions, SourceOptions {
   confirm?: number

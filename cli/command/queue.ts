@@ -1,7 +1,9 @@
 import { type Command, Option } from 'commander'
-import { atLeastOne, count, header, period } from '../argument.ts'
 import { addConsumerOptions, execVariables, whereOption } from '../consume/options.ts'
-import type { Noun } from '../noun.ts'
+import { addSourceOptions, valuesDescription } from '../input/source.ts'
+import { argumentOf } from '../input/text.ts'
+import type { Noun } from '../noun/noun.ts'
+import { atLeastOne, count, header, period } from '../options/argument.ts'
 import { create, deleteExisting, migrate, pause, resume, set } from '../queue/change.ts'
 import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
@@ -10,8 +12,6 @@ import { receive, settle } from '../queue/receive.ts'
 import { send } from '../queue/send.ts'
 import { addAllSettings, addBasicSettings } from '../queue/settings.ts'
 import { list, show } from '../queue/show.ts'
-import { addSourceOptions, valuesDescription } from '../source.ts'
-import { argumentOf } from '../text.ts'
 
 export const queue: Noun = {
   name: 'queue',

@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander'
 import type { ScheduleSummary } from '../../node/index.ts'
-import { count, header, period } from '../argument.ts'
-import { notFound } from '../existing.ts'
-import type { Noun } from '../noun.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { argumentOf } from '../input/text.ts'
+import { notFound } from '../noun/existing.ts'
+import type { Noun } from '../noun/noun.ts'
+import { count, header, period } from '../options/argument.ts'
 import { agoText, note, table, write, writeJson } from '../output.ts'
-import { argumentOf } from '../text.ts'
 
 interface AddOptions extends PlaceOptions {
   queue?: string

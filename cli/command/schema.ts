@@ -1,12 +1,12 @@
 import { type Command, Option } from 'commander'
 import type { Compatibility, RequireOptions, SchemaFormat, Schemas } from '../../node/index.ts'
-import { atLeastOne } from '../argument.ts'
-import { mayDelete } from '../confirm.ts'
-import { reportDeleted } from '../existing.ts'
-import type { Noun } from '../noun.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { readTextFile } from '../input/text.ts'
+import { reportDeleted } from '../noun/existing.ts'
+import type { Noun } from '../noun/noun.ts'
+import { atLeastOne } from '../options/argument.ts'
 import { note, table, write, writeJson } from '../output.ts'
-import { readTextFile } from '../text.ts'
 
 export const schema: Noun = {
   name: 'schema',

@@ -1,7 +1,8 @@
 /** `grapevine secret show` and `grapevine secret rotate`. */
-import { each } from '../argument.ts'
-import type { Noun } from '../noun.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import type { Noun } from '../noun/noun.ts'
+import { each } from '../options/argument.ts'
 import { countOf, note, peerText, table, write, writeJson } from '../output.ts'
 
 export const secret: Noun = {

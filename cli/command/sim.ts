@@ -4,10 +4,10 @@ import { SingleBar } from 'cli-progress'
 import { type Command, Option } from 'commander'
 import { GrapevineError } from '../../node/index.ts'
 import type { FaultKind, Plan, RunResult, Scenario, Violation, Wish, WorkloadKind } from '../../sim/index.ts'
-import { atLeastOne, count } from '../argument.ts'
+import { atLeastOne, count } from '../options/argument.ts'
 import { note, paint, shellWord, showsProgress, tell, write, writeJson } from '../output.ts'
-import { coverageTableOf, jsonOf, type Outcome, tableOf } from '../sim-table.ts'
-import { stopSignal } from '../stop.ts'
+import { coverageTableOf, jsonOf, type Outcome, tableOf } from '../print/sim-table.ts'
+import { stopSignal } from '../process/stop.ts'
 
 interface SimOptions {
   peers?: number

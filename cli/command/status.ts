@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import type { ServedProtocol } from '../../node/index.ts'
-import { knownFolder } from '../argument.ts'
-import { defaultFolder } from '../folder.ts'
-import { openPeer, type PlaceOptions } from '../open.ts'
+import { defaultFolder } from '../connect/folder.ts'
+import { openPeer, type PlaceOptions } from '../connect/open.ts'
+import { knownFolder } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { agoText, byteText, note, table, write, writeJson } from '../output.ts'
-import { addPlaceOptions } from '../shared-options.ts'
-import { stopSignal } from '../stop.ts'
+import { stopSignal } from '../process/stop.ts'
 
 export function addStatus(program: Command): void {
   addPlaceOptions(

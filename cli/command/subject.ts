@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { atLeastOne, duration, header } from '../argument.ts'
 import { whereOption } from '../consume/options.ts'
-import type { Noun } from '../noun.ts'
+import type { Noun } from '../noun/noun.ts'
+import { atLeastOne, duration, header } from '../options/argument.ts'
 import { changeBinding, clear, publish, unsubscribe } from '../subject/change.ts'
 import { bindings, retained, subscribe, subscribers } from '../subject/show.ts'
 

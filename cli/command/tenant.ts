@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
 import type { TenantSummary } from '../../node/index.ts'
-import { each } from '../argument.ts'
-import { mayDelete } from '../confirm.ts'
-import { noteCreated, reportDeleted, requireSameSettings } from '../existing.ts'
-import { type Limit, limitsOf } from '../keeping.ts'
-import type { Noun } from '../noun.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'
+import type { Noun } from '../noun/noun.ts'
+import { each } from '../options/argument.ts'
+import { type Limit, limitsOf } from '../options/keeping.ts'
+import { addQuotaOptions, type QuotaOptions, quotaIn, quotaRows } from '../options/quota.ts'
 import { countOf, table, write, writeJson } from '../output.ts'
-import { addQuotaOptions, type QuotaOptions, quotaIn, quotaRows } from '../quota.ts'
 
 type TenantOptions<T> = PlaceOptions & QuotaOptions<T> & { administrator?: string[] | false }
 

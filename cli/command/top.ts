@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { GrapevineError } from '../../node/index.ts'
-import { duration, knownFolder } from '../argument.ts'
-import { type Opened, type PlaceOptions, withPeer } from '../open.ts'
+import { type Opened, type PlaceOptions, withPeer } from '../connect/open.ts'
+import { duration, knownFolder } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { table, write, writeJson } from '../output.ts'
-import { addPlaceOptions } from '../shared-options.ts'
-import { aborted, stopSignal } from '../stop.ts'
+import { aborted, stopSignal } from '../process/stop.ts'
 import { ordered, takeSnapshot, viewsOf } from '../top/snapshot.ts'
 
 interface TopOptions extends PlaceOptions {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { atLeastOne } from '../argument.ts'
-import { addKeepingOptions, orNone } from '../keeping.ts'
-import type { Noun } from '../noun.ts'
+import type { Noun } from '../noun/noun.ts'
+import { atLeastOne } from '../options/argument.ts'
+import { addKeepingOptions, orNone } from '../options/keeping.ts'
 import { create, remove, set } from '../topic/change.ts'
 import { list, show } from '../topic/show.ts'
 

@@ -1,6 +1,6 @@
-import { mayLose } from '../confirm.ts'
-import type { Noun } from '../noun.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayLose } from '../input/confirm.ts'
+import type { Noun } from '../noun/noun.ts'
 import { agoText, note, table, write, writeJson } from '../output.ts'
 
 export const transaction: Noun = {

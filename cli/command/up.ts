@@ -17,16 +17,16 @@ import {
   startMonitor,
 } from '../../node/index.ts'
 import { type ListenerOptions, labelOf, type Server, serve } from '../../node/serve.ts'
-import { openApi, shownTokenOf } from '../api.ts'
-import { age, atLeastOne, count, duration, each, folder, size, user } from '../argument.ts'
+import { openApi, shownTokenOf } from '../connect/api.ts'
+import { announce, defaultFolder, lastIn } from '../connect/folder.ts'
+import { type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../connect/open.ts'
 import { applyAtStart, definitionsDescription, readDefinitions } from '../definitions.ts'
-import { announce, defaultFolder, lastIn } from '../folder.ts'
-import { type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../open.ts'
+import { age, atLeastOne, count, duration, each, folder, size, user } from '../options/argument.ts'
+import { risksOf, serving, withDefaults } from '../options/serve.ts'
+import { networkOptions } from '../options/shared-options.ts'
 import { isBrokenPipe, note, paint, shellWord, tell, tellIfUnexpected, writeJson } from '../output.ts'
-import { risksOf, serving, withDefaults } from '../serve.ts'
-import { networkOptions } from '../shared-options.ts'
-import { aborted, started, stopSignal } from '../stop.ts'
-import { limitYoungGeneration } from '../young-generation.ts'
+import { aborted, started, stopSignal } from '../process/stop.ts'
+import { limitYoungGeneration } from '../process/young-generation.ts'
 
 const joinReportMs = 5_000
 /** Routine events, which `--quiet` hides. All other events report a problem. */

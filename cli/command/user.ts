@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Noun, Verb } from '../noun.ts'
+import type { Noun, Verb } from '../noun/noun.ts'
 import { clearPermissions, create, remove, set, setPassword, setPermissions } from '../user/change.ts'
 import { list, show } from '../user/show.ts'
 

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { connectPeer, GrapevineError, isError } from '../../node/index.ts'
-import { atLeastOne, folder, period, periodText } from '../argument.ts'
-import { withRunningApi } from '../open.ts'
+import { withRunningApi } from '../connect/open.ts'
+import { atLeastOne, folder, period, periodText } from '../options/argument.ts'
+import { apiDescription } from '../options/shared-options.ts'
 import { writeJson } from '../output.ts'
-import { apiDescription } from '../shared-options.ts'
 
 interface WaitOptions {
   data?: string

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { GrapevineError, type PeerId, parseRecordId, type RecordSight } from '../../node/index.ts'
-import { knownFolder } from '../argument.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { knownFolder } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 import { paint, peerText, table, write, writeJson } from '../output.ts'
-import { addPlaceOptions } from '../shared-options.ts'
 
 export function addWhy(program: Command): void {
   addPlaceOptions(

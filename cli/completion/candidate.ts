@@ -1,7 +1,7 @@
 /** Finds the completions for the end of a command line. `complete.ts` adds the names that the running peer knows. */
 import type { Command, Option } from 'commander'
 import { isRepeatable } from '../config/value.ts'
-import { pathOf } from '../example.ts'
+import { pathOf } from '../help/example.ts'
 import { isOldSpelling } from '../old/spellings.ts'
 
 export interface Candidate {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { Peer } from '../../node/index.ts'
+import { connectedPeer, inside, type PlaceOptions } from '../connect/open.ts'
 import { logGroupNames } from '../group/find.ts'
-import { connectedPeer, inside, type PlaceOptions } from '../open.ts'
 import { write } from '../output.ts'
 import { type Candidate, type Wanted, wantedAt } from './candidate.ts'
 

@@ -1,7 +1,7 @@
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import type { Command, Option } from 'commander'
-import { pathOf } from '../example.ts'
+import { pathOf } from '../help/example.ts'
 import { otherSpellingsOf } from '../old/spellings.ts'
 import { type ConfigFile, configError, type Entry } from './file.ts'
 import { parseTexts } from './value.ts'

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import type { YAMLMap } from 'yaml'
 import { parseYaml } from '../../node/base/wire/yaml.ts'
 import { GrapevineError } from '../../node/index.ts'
-import { textOf } from '../text.ts'
+import { textOf } from '../input/text.ts'
 
 /** `texts` holds a single value, or the items of a list. */
 export type Entry = { line: number } & (

@@ -1,6 +1,6 @@
 import { InvalidArgumentError, type Option } from 'commander'
-import { each, header, user } from '../argument.ts'
-import { serving } from '../serve.ts'
+import { each, header, user } from '../options/argument.ts'
+import { serving } from '../options/serve.ts'
 
 /** Parses values as if they were on the command line. `refusal` builds the error for an invalid value. */
 export function parseTexts(option: Option, texts: readonly string[], refusal: (why: string) => Error): unknown {

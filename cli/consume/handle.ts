@@ -1,7 +1,7 @@
 import { type GroupRecord, isError, type LogGroupRecord } from '../../node/index.ts'
-import { exec } from '../exec.ts'
-import { jsonLine, logJsonLine } from '../json-line.ts'
 import { brokenPipe, newline, paint, tell, tellIfUnexpected, write, writeJson } from '../output.ts'
+import { jsonLine, logJsonLine } from '../print/json-line.ts'
+import { exec } from '../process/exec.ts'
 
 export type ReceivedRecord = GroupRecord<Uint8Array> | LogGroupRecord<Uint8Array>
 /** `refused`: the command failed. `lost`: the lease expired before the outcome was reported. `--json` prints these. */

@@ -1,4 +1,4 @@
-import { after } from '../timer.ts'
+import { after } from '../process/timer.ts'
 
 /** Aborts its signal after `idleMs` without work. If `idleMs` is undefined, the signal never aborts. */
 export class IdleTimer {

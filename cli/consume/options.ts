@@ -1,6 +1,6 @@
 /** The options that `consume`, `queue consume`, `log consume` and `group create` share. */
 import { type Command, Option } from 'commander'
-import { atLeastOne, count, period, start } from '../argument.ts'
+import { atLeastOne, count, period, start } from '../options/argument.ts'
 import { printConcurrency } from './run.ts'
 
 const forNewGroup = 'default for a new group'

@@ -1,8 +1,8 @@
 /** The loop that `grapevine consume`, `queue consume` and `log consume` share. */
-import { type Opened, openPeer, type PlaceOptions } from '../open.ts'
+import { type Opened, openPeer, type PlaceOptions } from '../connect/open.ts'
 import { isBrokenPipe, note, stdoutClosed, tell } from '../output.ts'
-import { assertRunnable } from '../runnable.ts'
-import { stopSignal } from '../stop.ts'
+import { assertRunnable } from '../process/runnable.ts'
+import { stopSignal } from '../process/stop.ts'
 import { handle, type Outcome, type ReceivedRecord } from './handle.ts'
 import { handleAll } from './handle-all.ts'
 import { IdleTimer } from './idle-timer.ts'

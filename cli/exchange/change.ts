@@ -1,8 +1,8 @@
 /** The verbs of `grapevine exchange` that change an exchange or its bindings. */
 import type { BindOptions, ExchangeSettings, Headers, Peer } from '../../node/index.ts'
-import { mayDelete } from '../confirm.ts'
-import { noteCreated, reportDeleted } from '../existing.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { noteCreated, reportDeleted } from '../noun/existing.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
 import { findExchange } from './show.ts'
 

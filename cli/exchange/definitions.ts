@@ -1,9 +1,9 @@
 /** `grapevine exchange import` and `export`, which use the definitions format of RabbitMQ. */
 import { type Applied, GrapevineError } from '../../node/index.ts'
-import { parseExactly, trailingCommaIn } from '../document.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { parseExactly, trailingCommaIn } from '../input/document.ts'
+import { readTextFile } from '../input/text.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
-import { readTextFile } from '../text.ts'
 
 export async function exportAll(options: PlaceOptions): Promise<void> {
   const { exportDefinitions } = await import('../../node/amqp.ts')

@@ -1,8 +1,8 @@
 /** `grapevine exchange publish`. */
 import type { Headers } from '../../node/index.ts'
-import { confirmationsFor, type PlaceOptions, withPeer } from '../open.ts'
+import { confirmationsFor, type PlaceOptions, withPeer } from '../connect/open.ts'
+import { argumentOf } from '../input/text.ts'
 import { countOf, note, tell, writeJson } from '../output.ts'
-import { argumentOf } from '../text.ts'
 
 export async function publish(
   name: string,

@@ -1,7 +1,7 @@
 /** `grapevine exchange list` and `grapevine exchange show`. */
 import type { ExchangeBinding, ExchangeSummary, Peer } from '../../node/index.ts'
-import { notFound } from '../existing.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { notFound } from '../noun/existing.ts'
 import { table, write, writeJson } from '../output.ts'
 
 export async function list(options: PlaceOptions): Promise<void> {

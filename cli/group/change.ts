@@ -1,9 +1,9 @@
 /** `grapevine group create`, `set` and `delete`. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { GrapevineError, type GroupOptions, type GroupPosition, limits, type Peer } from '../../node/index.ts'
-import { mayDelete } from '../confirm.ts'
-import { noteCreated, requireSameSettings } from '../existing.ts'
-import { withPeer } from '../open.ts'
+import { withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { noteCreated, requireSameSettings } from '../noun/existing.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
 import {
   findGroup,

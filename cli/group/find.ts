@@ -9,8 +9,8 @@ import {
   type LogGroup,
   type Peer,
 } from '../../node/index.ts'
-import { discover, notFound } from '../existing.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { discover, notFound } from '../noun/existing.ts'
 import { note } from '../output.ts'
 
 export interface GroupArguments extends PlaceOptions {

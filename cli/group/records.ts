@@ -1,7 +1,7 @@
 /** `grapevine group seek`, `dead` and `redrive`. */
 import type { GroupPosition } from '../../node/index.ts'
-import { jsonLine } from '../json-line.ts'
 import { countOf, newline, note, write, writeJson } from '../output.ts'
+import { jsonLine } from '../print/json-line.ts'
 import { type GroupArguments, withGroup } from './find.ts'
 
 export async function seek(source: string, name: string, to: GroupPosition, options: GroupArguments): Promise<void> {

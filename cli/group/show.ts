@@ -1,7 +1,7 @@
 /** `grapevine group list` and `grapevine group show`. */
 import { type GroupSettings, type GroupSummary, isError, type LogGroupStatus, type Peer } from '../../node/index.ts'
+import { withPeer } from '../connect/open.ts'
 import { partitionTable } from '../log/group.ts'
-import { withPeer } from '../open.ts'
 import { table, write, writeJson } from '../output.ts'
 import { peerNamer } from '../peer/names.ts'
 import { type GroupArguments, logGroupNames, withGroup } from './find.ts'

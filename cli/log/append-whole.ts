@@ -1,10 +1,10 @@
 /** `grapevine log append` with `--atomic` or `--transaction`, which append either all of the input or nothing. */
 import { GrapevineError, type Outgoing, type Peer } from '../../node/index.ts'
-import { withPeer } from '../open.ts'
+import { withPeer } from '../connect/open.ts'
+import { type Source, sourceOf } from '../input/source.ts'
 import { countOf, tellCount, writeJson } from '../output.ts'
+import { stopSignal } from '../process/stop.ts'
 import { SendWindow } from '../queue/send-window.ts'
-import { type Source, sourceOf } from '../source.ts'
-import { stopSignal } from '../stop.ts'
 import type { AppendArguments } from './append.ts'
 
 interface Appending {

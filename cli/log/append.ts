@@ -1,9 +1,9 @@
 import type { LogPlace } from '../../node/index.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { type SourceOptions, sourceOf } from '../input/source.ts'
 import { countOf, tellCount, writeJson } from '../output.ts'
+import { stopSignal } from '../process/stop.ts'
 import { SendWindow } from '../queue/send-window.ts'
-import { type SourceOptions, sourceOf } from '../source.ts'
-import { stopSignal } from '../stop.ts'
 
 export interface AppendArguments extends PlaceOptions, SourceOptions {
   partition?: number

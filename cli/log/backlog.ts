@@ -1,8 +1,8 @@
 /** The options and table rows for the settings of a log that depend on what its groups have acknowledged. */
 import { type Command, Option } from 'commander'
 import type { BacklogQuota, LogChange, LogKeeping, RecordAmounts } from '../../node/index.ts'
-import { age, periodText, size } from '../argument.ts'
-import { type Limit, orNone } from '../keeping.ts'
+import { age, periodText, size } from '../options/argument.ts'
+import { type Limit, orNone } from '../options/keeping.ts'
 import { byteText } from '../output.ts'
 
 export interface BacklogOptions {

@@ -1,6 +1,6 @@
 /** `grapevine log bind` and `unbind`. */
 import { GrapevineError, type LogBindOptions, type LogTarget } from '../../node/index.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { note, writeJson } from '../output.ts'
 
 type TargetOptions = PlaceOptions & { queue?: string; exchange?: string }

@@ -1,9 +1,9 @@
 /** `grapevine log create`, `set`, `trim`, `terminate` and `delete`. */
 import { GrapevineError, type LogSettings } from '../../node/index.ts'
-import { mayDelete, mayLose } from '../confirm.ts'
-import { noteCreated, reportDeleted } from '../existing.ts'
-import { changeOf, type KeepingOptions, keepingRows } from '../keeping.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete, mayLose } from '../input/confirm.ts'
+import { noteCreated, reportDeleted } from '../noun/existing.ts'
+import { changeOf, type KeepingOptions, keepingRows } from '../options/keeping.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
 import { type BacklogOptions, backlogChangeOf, backlogRows } from './backlog.ts'
 import { removeGroup } from './group.ts'

@@ -1,6 +1,6 @@
 import { type GroupPosition, type LogGroupOptions, limits } from '../../node/index.ts'
+import { findsOthers } from '../connect/open.ts'
 import { type ConsumerArguments, runConsumer } from '../consume/run.ts'
-import { findsOthers } from '../open.ts'
 
 export interface LogConsumeArguments extends ConsumerArguments {
   from?: GroupPosition

@@ -1,12 +1,12 @@
 /** The verbs of `grapevine log` that act on a consumer group. */
 import type { LogGroupStatus, Peer, StartPosition } from '../../node/index.ts'
-import { mayDelete } from '../confirm.ts'
-import { notFound } from '../existing.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { stoppedConsumers } from '../group/find.ts'
 import { reportRedriven } from '../group/records.ts'
-import { jsonLine } from '../json-line.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { notFound } from '../noun/existing.ts'
 import { countOf, newline, note, table, write, writeJson } from '../output.ts'
+import { jsonLine } from '../print/json-line.ts'
 
 export async function seek(
   log: string,

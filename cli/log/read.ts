@@ -1,10 +1,10 @@
 import { GrapevineError, type LogRecord } from '../../node/index.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { IdleTimer } from '../consume/idle-timer.ts'
-import { Decoder } from '../decode.ts'
-import { logJsonLine } from '../json-line.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
 import { newline, note, stdoutClosed, write } from '../output.ts'
-import { stopSignal } from '../stop.ts'
+import { Decoder } from '../print/decode.ts'
+import { logJsonLine } from '../print/json-line.ts'
+import { stopSignal } from '../process/stop.ts'
 
 export interface ReadArguments extends PlaceOptions {
   from?: 'earliest' | 'latest' | Date

@@ -1,6 +1,6 @@
 import { isError, type Member, type Peer, type RecoveredPartition } from '../../node/index.ts'
-import { mayLose } from '../confirm.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayLose } from '../input/confirm.ts'
 import { note, peerText, writeJson } from '../output.ts'
 
 type Stuck = RecoveredPartition & { log: string }

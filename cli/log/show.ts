@@ -1,8 +1,8 @@
 /** `grapevine log list` and `grapevine log show`. */
 import type { LogStatus } from '../../node/index.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { show as showGroup } from '../group/show.ts'
-import { keepingRows } from '../keeping.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { keepingRows } from '../options/keeping.ts'
 import { table, write, writeJson } from '../output.ts'
 import { peerNamer } from '../peer/names.ts'
 import { backlogRows } from './backlog.ts'

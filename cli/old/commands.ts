@@ -1,6 +1,6 @@
 /** Adds the old spellings as hidden commands. Each reuses its new verb, unless `verbs.ts` defines it. */
 import type { Command } from 'commander'
-import { defineVerb, type Noun, type Verb } from '../noun.ts'
+import { defineVerb, type Noun, type Verb } from '../noun/noun.ts'
 import { type OldSpelling, oldSpellings } from './spellings.ts'
 import { oldDefinitions } from './verbs.ts'
 

@@ -1,19 +1,19 @@
 /** The old spellings whose arguments or output differ from those of the new command. Their stdout must not change. */
 import type { Quota } from '../../node/index.ts'
-import { count } from '../argument.ts'
 import { deletePeer } from '../command/peer.ts'
 import { onQueue } from '../command/queue.ts'
 import { deleteUser } from '../command/user.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { groupTable, topicGroupRow } from '../group/show.ts'
 import { partitionTable } from '../log/group.ts'
 import { list as listLogs, partitionRows } from '../log/show.ts'
-import type { Verb } from '../noun.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import type { Verb } from '../noun/noun.ts'
+import { count } from '../options/argument.ts'
+import { addCountOptions } from '../options/quota.ts'
 import { byteText, note, peerText, table, write, writeJson } from '../output.ts'
 import { confirmAndDelete } from '../queue/change.ts'
 import { type QueueCommandOptions, withQueue } from '../queue/open.ts'
 import { queueTable } from '../queue/show.ts'
-import { addCountOptions } from '../quota.ts'
 import type { OldSpelling } from './spellings.ts'
 
 export const oldDefinitions: { readonly [path in OldSpelling]?: Verb['define'] } = {

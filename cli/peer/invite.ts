@@ -1,7 +1,7 @@
 /** Builds an invite to the cluster of the running peer, for `grapevine invite` and `grapevine peer create`. */
 import { encodeInvite, GrapevineError, isError, type Peer, type PeerStatus } from '../../node/index.ts'
-import { defaultFolder, secretIn, upIn } from '../folder.ts'
-import { connectedPeer, type PlaceOptions } from '../open.ts'
+import { defaultFolder, secretIn, upIn } from '../connect/folder.ts'
+import { connectedPeer, type PlaceOptions } from '../connect/open.ts'
 import { note } from '../output.ts'
 
 export type InviteOptions = Pick<PlaceOptions, 'data' | 'api' | 'mesh' | 'json'> & { expires?: number; once?: boolean }

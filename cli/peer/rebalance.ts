@@ -1,9 +1,9 @@
 /** `grapevine peer rebalance`. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Balance, PartitionMove, Peer } from '../../node/index.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { byteText, countOf, note, peerText, table, write, writeJson } from '../output.ts'
-import { aborted } from '../stop.ts'
+import { aborted } from '../process/stop.ts'
 
 interface Options extends PlaceOptions {
   dryRun?: boolean

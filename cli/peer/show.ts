@@ -1,7 +1,7 @@
 /** `grapevine peer list` and `grapevine peer show`. */
 import { GrapevineError, type Guest, type Member } from '../../node/index.ts'
-import { notFound } from '../existing.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { notFound } from '../noun/existing.ts'
 import { agoText, byteText, peerText, table, write, writeJson } from '../output.ts'
 
 export async function list(options: PlaceOptions & { guests?: boolean }): Promise<void> {

@@ -1,7 +1,8 @@
 /** `grapevine queue create`, `set`, `pause`, `resume`, `migrate` and `delete`. */
-import { mayDelete } from '../confirm.ts'
-import { noteCreated, reportDeleted, requireSameSettings } from '../existing.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
 import {
   type ByteQueue,

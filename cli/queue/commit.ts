@@ -1,9 +1,9 @@
 /** `grapevine queue commit`. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { storedNameOf } from '../../node/base/namespace.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { argumentOf } from '../input/text.ts'
 import { note, writeJson } from '../output.ts'
-import { argumentOf } from '../text.ts'
 
 type Pair = [queue: string, text: string]
 

@@ -1,6 +1,7 @@
 /** `grapevine queue consume`. */
+
+import { findsOthers } from '../connect/open.ts'
 import { type ConsumerArguments, type OpenedGroup, runConsumer } from '../consume/run.ts'
-import { findsOthers } from '../open.ts'
 import { openQueue, optionsOf, type QueueCommandOptions } from './open.ts'
 
 export async function consume(

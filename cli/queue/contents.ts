@@ -1,11 +1,11 @@
 /** `grapevine queue browse`, `purge` and `redrive`. */
 import { type BrowseOptions, GrapevineError, type Peer } from '../../node/index.ts'
-import { canAsk, mayLose } from '../confirm.ts'
-import { discover, notFound } from '../existing.ts'
+import { withPeer } from '../connect/open.ts'
 import { reportRedriven } from '../group/records.ts'
-import { jsonLine } from '../json-line.ts'
-import { withPeer } from '../open.ts'
+import { canAsk, mayLose } from '../input/confirm.ts'
+import { discover, notFound } from '../noun/existing.ts'
 import { commandText, countOf, newline, note, write, writeJson } from '../output.ts'
+import { jsonLine } from '../print/json-line.ts'
 import { type ByteQueue, isQueue, openQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
 export async function browse(name: string, options: QueueCommandOptions & BrowseOptions): Promise<void> {

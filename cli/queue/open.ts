@@ -8,8 +8,8 @@ import {
   type QueueOptions,
   type QueueSummary,
 } from '../../node/index.ts'
-import { discover, discoveryMs, notFound } from '../existing.ts'
-import { type Opened, type PlaceOptions, withPeer } from '../open.ts'
+import { type Opened, type PlaceOptions, withPeer } from '../connect/open.ts'
+import { discover, discoveryMs, notFound } from '../noun/existing.ts'
 
 export interface QueueCommandOptions extends PlaceOptions {
   visibility?: number

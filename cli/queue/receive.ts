@@ -1,7 +1,7 @@
 import { GrapevineError, isError } from '../../node/index.ts'
-import { jsonLine } from '../json-line.ts'
-import type { Opened } from '../open.ts'
+import type { Opened } from '../connect/open.ts'
 import { newline, note, paint, tell, write, writeJson } from '../output.ts'
+import { jsonLine } from '../print/json-line.ts'
 import { type ByteQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
 const lostBecause = {

@@ -1,8 +1,8 @@
 /** The options of `grapevine queue create` and `set` for the rules of a queue. See docs/concepts/queues.md. */
 import type { Command } from 'commander'
 import type { QueueRules, QueueRulesChange } from '../../node/index.ts'
-import { period } from '../argument.ts'
-import { argumentOf } from '../text.ts'
+import { argumentOf } from '../input/text.ts'
+import { period } from '../options/argument.ts'
 import type { ByteQueue } from './open.ts'
 
 /** A value is `false` if the option was given with `--no-`. */

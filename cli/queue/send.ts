@@ -1,8 +1,8 @@
 import type { SendOptions } from '../../node/index.ts'
-import { confirmationsFor, type Opened } from '../open.ts'
+import { confirmationsFor, type Opened } from '../connect/open.ts'
+import { type SourceOptions, sourceOf } from '../input/source.ts'
 import { tellCount, writeJson } from '../output.ts'
-import { type SourceOptions, sourceOf } from '../source.ts'
-import { stopSignal } from '../stop.ts'
+import { stopSignal } from '../process/stop.ts'
 import { type ByteQueue, type QueueCommandOptions, withQueue } from './open.ts'
 import { SendWindow } from './send-window.ts'
 

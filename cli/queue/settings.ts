@@ -1,7 +1,7 @@
 /** The options that set up a queue, and the table that shows a queue's settings. */
 import { type Command, Option } from 'commander'
 import type { GroupSettings, QueueRules } from '../../node/index.ts'
-import { count, period, size } from '../argument.ts'
+import { count, period, size } from '../options/argument.ts'
 import { addRuleOptions } from './rules.ts'
 
 const queueVisibility =

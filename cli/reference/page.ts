@@ -1,9 +1,9 @@
 /** Generates the command reference from the same definitions as `--help`. */
 import type { Command, Option } from 'commander'
-import { examples, pathOf } from '../example.ts'
+import { examples, pathOf } from '../help/example.ts'
 import { isOldSpelling, oldSpellings } from '../old/spellings.ts'
+import { connectionHeading, generalHeading } from '../options/shared-options.ts'
 import { actionsOf } from '../program.ts'
-import { connectionHeading, generalHeading } from '../shared-options.ts'
 import { argumentTerm, optionTerm, prose, tableOf } from './markdown.ts'
 
 /** The pages that explain the concepts behind each section. */

@@ -1,9 +1,9 @@
 /** The verbs of `grapevine subject` that change something. */
 import { GrapevineError, type Headers } from '../../node/index.ts'
-import { mayDelete } from '../confirm.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { argumentOf } from '../input/text.ts'
 import { countOf, note, writeJson } from '../output.ts'
-import { argumentOf } from '../text.ts'
 
 async function report({ json }: PlaceOptions, result: object, sentence: string): Promise<void> {
   if (json) await writeJson(result)

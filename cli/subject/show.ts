@@ -1,10 +1,10 @@
 /** The verbs of `grapevine subject` that print something. */
 import type { SubjectValue } from '../../node/index.ts'
-import { jsonValue } from '../json-line.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { argumentOf } from '../input/text.ts'
 import { escaped, newline, note, table, tellIfUnexpected, write, writeJson } from '../output.ts'
-import { stopSignal } from '../stop.ts'
-import { argumentOf } from '../text.ts'
+import { jsonValue } from '../print/json-line.ts'
+import { stopSignal } from '../process/stop.ts'
 
 function print(
   { subject, value, headers, time }: SubjectValue<Uint8Array>,

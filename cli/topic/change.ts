@@ -1,9 +1,9 @@
 /** `grapevine topic create`, `set` and `delete`. */
 import type { Peer, TopicChange, TopicStatus } from '../../node/index.ts'
-import { mayDelete } from '../confirm.ts'
-import { noteCreated, reportDeleted, requireSameSettings } from '../existing.ts'
-import { changeOf, type KeepingOptions, type Limit, limitsOf } from '../keeping.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { mayDelete } from '../input/confirm.ts'
+import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'
+import { changeOf, type KeepingOptions, type Limit, limitsOf } from '../options/keeping.ts'
 import { countOf, table, write, writeJson } from '../output.ts'
 import { existingTopic, findTopic, settingRows } from './show.ts'
 

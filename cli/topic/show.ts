@@ -1,8 +1,8 @@
 /** `grapevine topic list` and `grapevine topic show`. */
 import type { Peer, TopicSettings, TopicStatus } from '../../node/index.ts'
-import { discover, notFound } from '../existing.ts'
-import { keepingRows } from '../keeping.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { discover, notFound } from '../noun/existing.ts'
+import { keepingRows } from '../options/keeping.ts'
 import { byteText, countOf, table, write, writeJson } from '../output.ts'
 
 const storedHere = { carry: 'yes', own: 'own records only', none: 'no' }

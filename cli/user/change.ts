@@ -1,8 +1,8 @@
 /** The verbs of `grapevine user` that change a user. */
 import { GrapevineError, type Rights, type Users } from '../../node/index.ts'
-import { type PlaceOptions, withPeer } from '../open.ts'
+import { type PlaceOptions, withPeer } from '../connect/open.ts'
+import { readPassword } from '../input/password.ts'
 import { note, writeJson } from '../output.ts'
-import { readPassword } from '../password.ts'
 import { existingUser } from './show.ts'
 
 interface Options extends PlaceOptions, Partial<Rights> {

@@ -1,7 +1,7 @@
 /** Times that no timer of the command waits for may be as long as one likes. */
 import * as assert from 'uvu/assert'
-import { age, duration, period, start } from '../../cli/argument.ts'
-import { after } from '../../cli/timer.ts'
+import { age, duration, period, start } from '../../cli/options/argument.ts'
+import { after } from '../../cli/process/timer.ts'
 import { linesOf, Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 

@@ -7,18 +7,28 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { InvalidArgumentError } from 'commander'
 import * as assert from 'uvu/assert'
-import { age, atLeastOne, count, duration, folder, header, knownFolder, size, start } from '../../cli/argument.ts'
+import { announce, defaultFolder, lastIn } from '../../cli/connect/folder.ts'
+import { confirmationsFor, type Opened, openPeer, retryWhileInUse } from '../../cli/connect/open.ts'
 import { diagnose } from '../../cli/doctor/diagnose.ts'
 import { examine } from '../../cli/doctor/examine.ts'
-import { pathOf } from '../../cli/example.ts'
-import { announce, defaultFolder, lastIn } from '../../cli/folder.ts'
-import { jsonLine } from '../../cli/json-line.ts'
-import { linesOf, until as whileWanted } from '../../cli/line.ts'
-import { confirmationsFor, type Opened, openPeer, retryWhileInUse } from '../../cli/open.ts'
+import { pathOf } from '../../cli/help/example.ts'
+import { linesOf, until as whileWanted } from '../../cli/input/line.ts'
+import { recordOf } from '../../cli/input/record.ts'
+import {
+  age,
+  atLeastOne,
+  count,
+  duration,
+  folder,
+  header,
+  knownFolder,
+  size,
+  start,
+} from '../../cli/options/argument.ts'
 import { agoText, byteText, shellWord, stdoutClosed, table } from '../../cli/output.ts'
+import { jsonLine } from '../../cli/print/json-line.ts'
+import { started, stopSignal } from '../../cli/process/stop.ts'
 import { actionsOf, grapevine } from '../../cli/program.ts'
-import { recordOf } from '../../cli/record.ts'
-import { started, stopSignal } from '../../cli/stop.ts'
 import {
   createPeer,
   type FeedId,
@@ -311,7 +321,7 @@ test('closing the terminal asks to stop and no more, and nothing of who writes t
 })
 
 test('what still runs ends some time after the terminal was closed', () => {
-  const stop = JSON.stringify(join(import.meta.dirname, '../../cli/stop.ts'))
+  const stop = JSON.stringify(join(import.meta.dirname, '../../cli/process/stop.ts'))
   const script = `(await import(${stop})).stopSignal(true, 50); setInterval(() => {}, 1000); process.emit('SIGHUP')`
   const { status } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 20_000 })
   assert.is(status, 129)
@@ -319,7 +329,7 @@ test('what still runs ends some time after the terminal was closed', () => {
 
 test('a start that hangs ends some time after it was to stop, and one that comes to an end goes on', async () => {
   assert.is(await started(Promise.resolve('peer'), AbortSignal.abort(), 0), 'peer')
-  const stop = JSON.stringify(join(import.meta.dirname, '../../cli/stop.ts'))
+  const stop = JSON.stringify(join(import.meta.dirname, '../../cli/process/stop.ts'))
   const script = `(await import(${stop})).started(new Promise(() => {}), AbortSignal.abort(), 50); setInterval(() => {}, 1000)`
   const { status } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 20_000 })
   assert.is(status, 130)

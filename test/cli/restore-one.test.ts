@@ -1,7 +1,7 @@
 /** One queue, topic or log comes back from a backup, while the rest of the cluster stays as it is. */
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { restoreOne } from '../../cli/restore-one.ts'
+import { restoreOne } from '../../cli/backup/restore-one.ts'
 import { createBackup } from '../../node/index.ts'
 import { acquainted, addressesOf, peerOf, valuesOf } from '../helper/mesh.ts'
 import { refusal } from '../helper/refusal.ts'

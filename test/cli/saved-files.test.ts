@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { user } from '../../cli/argument.ts'
+import { user } from '../../cli/options/argument.ts'
 import { importDefinitions } from '../../node/amqp.ts'
 import { passwordsOf } from '../../node/gateway/users.ts'
 import { lower } from '../cluster/registry/registries.ts'

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { coverageTableOf } from '../../cli/sim-table.ts'
+import { coverageTableOf } from '../../cli/print/sim-table.ts'
 import { Neighbourhood } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 

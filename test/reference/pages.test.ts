@@ -1,6 +1,6 @@
 /** The generated pages are current and complete. */
 import * as assert from 'uvu/assert'
-import { pathOf } from '../../cli/example.ts'
+import { pathOf } from '../../cli/help/example.ts'
 import { isOldSpelling } from '../../cli/old/spellings.ts'
 import { actionsOf, grapevine } from '../../cli/program.ts'
 import { prose } from '../../cli/reference/markdown.ts'

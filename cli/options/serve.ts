@@ -1,6 +1,6 @@
 /** Parses `--serve`. See docs/operate/deployment.md, "Listeners". */
 import { InvalidArgumentError } from 'commander'
-import { type ListenerOptions, labelOf, type Protocol, ports } from '../node/serve.ts'
+import { type ListenerOptions, labelOf, type Protocol, ports } from '../../node/serve.ts'
 
 /**
  * `all` leaves out the management API, because that API can read messages and delete queues. It leaves out the

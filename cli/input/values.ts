@@ -1,5 +1,5 @@
 /** Splits a file or stdin into values: one for each line, or the values of a JSON document that spans several lines. */
-import type { CodecName } from '../node/index.ts'
+import type { CodecName } from '../../node/index.ts'
 import { isBlank, isJson, startsJson, valuesOf } from './document.ts'
 import { linesOf } from './line.ts'
 import { asUtf8 } from './text.ts'

@@ -7,7 +7,7 @@ import { constants, createReadStream } from 'node:fs'
 import { access, stat } from 'node:fs/promises'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { GrapevineError } from '../node/index.ts'
+import { GrapevineError } from '../../node/index.ts'
 
 const run = promisify(execFile)
 /** Matches the assignments and wrapper commands that may precede the name of the actual program. */

@@ -1,6 +1,6 @@
 /** Splits JSON that spans lines into records: the elements of an array, or values one after another. */
 import { isUtf8 } from 'node:buffer'
-import { GrapevineError } from '../node/index.ts'
+import { GrapevineError } from '../../node/index.ts'
 import { withoutMark } from './line.ts'
 import { notUtf8 } from './text.ts'
 

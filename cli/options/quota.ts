@@ -1,9 +1,9 @@
 /** The options and table rows for the quota of a namespace or tenant. */
 import type { Command } from 'commander'
-import type { Quota } from '../node/index.ts'
+import type { Quota } from '../../node/index.ts'
+import { byteText } from '../output.ts'
 import { count, size } from './argument.ts'
 import { type Limit, orNone } from './keeping.ts'
-import { byteText } from './output.ts'
 
 export interface QuotaOptions<T> {
   maxQueues?: T

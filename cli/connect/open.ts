@@ -9,12 +9,12 @@ import {
   type Namespace,
   type Peer,
   type PeerOptions,
-} from '../node/index.ts'
-import type { Defaults } from './config/command.ts'
+} from '../../node/index.ts'
+import type { Defaults } from '../config/command.ts'
+import { note, paint, tell, tellIfUnexpected } from '../output.ts'
+import { stopSignal } from '../process/stop.ts'
 import { defaultFolder, runningIn } from './folder.ts'
 import { type Login, loginAt } from './login.ts'
-import { note, paint, tell, tellIfUnexpected } from './output.ts'
-import { stopSignal } from './stop.ts'
 
 export interface PlaceOptions {
   data?: string

@@ -7,8 +7,8 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
-import { GrapevineError } from '../node/index.ts'
-import { shellWord, tell, tellIfUnexpected } from './output.ts'
+import { GrapevineError } from '../../node/index.ts'
+import { shellWord, tell, tellIfUnexpected } from '../output.ts'
 
 const currentFile = 'peer.json'
 /** A clean shutdown renames `peer.json` to this. Older versions ignore files that begin with a dot. */

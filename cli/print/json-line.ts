@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import type { LogRecord, PlainMessage } from '../node/index.ts'
+import type { LogRecord, PlainMessage } from '../../node/index.ts'
 
 export function jsonLine(message: PlainMessage<Uint8Array>, more: object = {}, value = message.value): string {
   const { topic, id, publisher, feed, seq, index, offset, time, key, headers } = message

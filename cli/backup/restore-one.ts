@@ -6,9 +6,9 @@ import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { storedNameOf } from '../node/base/namespace.ts'
-import { createPeer, GrapevineError, type Peer, restoreBackup } from '../node/index.ts'
-import { inside } from './open.ts'
+import { storedNameOf } from '../../node/base/namespace.ts'
+import { createPeer, GrapevineError, type Peer, restoreBackup } from '../../node/index.ts'
+import { inside } from '../connect/open.ts'
 
 export interface Wanted {
   readonly file: string

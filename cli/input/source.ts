@@ -10,9 +10,9 @@ import {
   limits,
   type Outgoing,
   type PublishManyResult,
-} from '../node/index.ts'
+} from '../../node/index.ts'
+import { paint, showsProgress, tell } from '../output.ts'
 import { until } from './line.ts'
-import { paint, showsProgress, tell } from './output.ts'
 import { checkRecords, type RecordRule, recordsOf } from './record.ts'
 import { argumentOf } from './text.ts'
 import { type Values, valuesIn } from './values.ts'

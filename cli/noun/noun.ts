@@ -1,7 +1,7 @@
 /** The grammar `grapevine NOUN VERB`. Each file in `command/` that is named after a noun lists that noun's verbs. */
 import type { Command } from 'commander'
-import { folder, knownFolder } from './argument.ts'
-import { addPlaceOptions } from './shared-options.ts'
+import { folder, knownFolder } from '../options/argument.ts'
+import { addPlaceOptions } from '../options/shared-options.ts'
 
 export interface Verb {
   /** The first sentence is also the summary in the list of commands. */

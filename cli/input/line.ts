@@ -1,4 +1,4 @@
-import { GrapevineError } from '../node/index.ts'
+import { GrapevineError } from '../../node/index.ts'
 
 export interface LineOptions {
   bytesMax: number

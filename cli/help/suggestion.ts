@@ -1,6 +1,6 @@
 /** Suggests our command for a name that other tools use (kcat, nats, redis-cli, rabbitmqadmin). */
 import type { Command } from 'commander'
-import { isOldSpelling } from './old/spellings.ts'
+import { isOldSpelling } from '../old/spellings.ts'
 
 const nouns = ['topic', 'queue', 'log', 'exchange', 'group', 'peer', 'user', 'namespace']
 

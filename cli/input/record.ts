@@ -1,8 +1,8 @@
 /** Validates the input values and turns them into records. */
 import { isUtf8 } from 'node:buffer'
-import { type CodecName, GrapevineError, type Headers, isError, limits, type Outgoing } from '../node/index.ts'
+import { type CodecName, GrapevineError, type Headers, isError, limits, type Outgoing } from '../../node/index.ts'
+import { countOf } from '../output.ts'
 import { isBlank, parseExactly } from './document.ts'
-import { countOf } from './output.ts'
 import { notUtf8 } from './text.ts'
 import type { Values } from './values.ts'
 

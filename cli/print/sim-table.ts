@@ -1,5 +1,5 @@
-import type { Coverage, RunFailure, RunResult, Stats } from '../sim/index.ts'
-import { byteText, table } from './output.ts'
+import type { Coverage, RunFailure, RunResult, Stats } from '../../sim/index.ts'
+import { byteText, table } from '../output.ts'
 
 export type Outcome = RunResult | RunFailure
 

@@ -1,7 +1,7 @@
 /** Tells the user of `grapevine pub` when the name belongs to a log or a queue, which have commands of their own. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Peer } from '../node/index.ts'
-import { commandText, note, paint, tell } from './output.ts'
+import type { Peer } from '../../node/index.ts'
+import { commandText, note, paint, tell } from '../output.ts'
 
 /** Publishing does not wait longer than this for the check, which may ask other peers. */
 const checkMs = 2_000

@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { GrapevineError } from '../node/index.ts'
+import { GrapevineError } from '../../node/index.ts'
 import { textOf } from './text.ts'
 
 const refusal = (why: string) => new GrapevineError('InvalidOption', why, { option: 'password' })

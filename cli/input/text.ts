@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises'
 import { TextDecoder } from 'node:util'
-import { encodingOf, textOf } from '../node/base/wire/file-text.ts'
-import { GrapevineError } from '../node/index.ts'
+import { encodingOf, textOf } from '../../node/base/wire/file-text.ts'
+import { GrapevineError } from '../../node/index.ts'
 import { withoutMark } from './line.ts'
 
 /** Other encodings, such as Windows-1252, cannot be detected reliably, so they are rejected instead of converted. */

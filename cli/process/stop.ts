@@ -1,7 +1,7 @@
 /** The first Ctrl-C or SIGTERM requests a clean shutdown. The second ends the process immediately. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { limits } from '../node/index.ts'
-import { note, paint } from './output.ts'
+import { limits } from '../../node/index.ts'
+import { note, paint } from '../output.ts'
 
 /**
  * Returns a signal that aborts when a shutdown is requested. If the terminal closes, the user cannot press Ctrl-C

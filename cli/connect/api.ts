@@ -1,5 +1,5 @@
 /** Opens the local API with the token and port of the previous run, so that clients can reconnect after a restart. */
-import { type Gateway, GrapevineError, type Peer, startGateway } from '../node/index.ts'
+import { type Gateway, GrapevineError, type Peer, startGateway } from '../../node/index.ts'
 import { lastApiIn, tokenIn } from './folder.ts'
 
 type Tls = { cert: string; key: string }

@@ -1,7 +1,7 @@
 /** Parsers for command-line arguments. On invalid input, each throws an error that shows the expected form. */
 import { existsSync, statSync } from 'node:fs'
 import { InvalidArgumentError } from 'commander'
-import { argumentOf } from './text.ts'
+import { argumentOf } from '../input/text.ts'
 
 const unitMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
 

@@ -1,6 +1,6 @@
 /** Finds the credentials for `--api`. They come from the environment, because others can see a command line. */
 import { readFile } from 'node:fs/promises'
-import { type ConnectOptions, GrapevineError, type LoginOptions } from '../node/index.ts'
+import { type ConnectOptions, GrapevineError, type LoginOptions } from '../../node/index.ts'
 import { tokenIn } from './folder.ts'
 
 export type Login = ConnectOptions | LoginOptions

@@ -1,7 +1,7 @@
 /** Checks and messages that the verbs `show`, `create` and `delete` of all nouns share. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { GrapevineError } from '../node/index.ts'
-import { note, writeJson } from './output.ts'
+import { GrapevineError } from '../../node/index.ts'
+import { note, writeJson } from '../output.ts'
 
 /** How long a topic, queue or group that was created on another peer may take to become known here. */
 export const discoveryMs = 3_000

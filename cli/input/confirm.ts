@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline/promises'
-import { GrapevineError } from '../node/index.ts'
-import { escaped, note } from './output.ts'
+import { GrapevineError } from '../../node/index.ts'
+import { escaped, note } from '../output.ts'
 
 interface Loss {
   /** Sentences that name the data and consumers at stake. If the list is empty, no confirmation is needed. */

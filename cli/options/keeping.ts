@@ -1,8 +1,8 @@
 /** The options and table rows for the retention of a topic or log. */
 import { type Command, InvalidArgumentError } from 'commander'
-import type { TopicChange, TopicSettings } from '../node/index.ts'
+import type { TopicChange, TopicSettings } from '../../node/index.ts'
+import { byteText } from '../output.ts'
 import { age, atLeastOne, periodText, size } from './argument.ts'
-import { byteText } from './output.ts'
 
 /** `none` removes the limit. A parser cannot return null instead, because Commander treats null as a missing value. */
 export type Limit = number | 'none'

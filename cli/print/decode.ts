@@ -1,7 +1,7 @@
 /** Decodes the values that name a schema, for the commands that print records. */
 import { Option } from 'commander'
-import { type Headers, isError, type Peer } from '../node/index.ts'
-import { tell } from './output.ts'
+import { type Headers, isError, type Peer } from '../../node/index.ts'
+import { tell } from '../output.ts'
 
 interface Stored {
   readonly value: Uint8Array
