@@ -5,6 +5,7 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as assert from 'uvu/assert'
+import { bundle, root } from '../../cli/build/bundle.ts'
 import { billOfMaterials, licencesOf } from '../../cli/build/licences.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -39,6 +40,15 @@ test('the audit fails only if a bundled library has an advisory', async ({ dir, 
   const { code, stdout } = await audit().catch((error) => error)
   assert.is(code, 1, stdout)
   assert.match(stdout, 'A planted advisory')
+})
+
+test("the bundle has @libp2p/noise without that library's WebAssembly ciphers", async ({ dir }) => {
+  // The whole package would take seconds.
+  const onlyNoise = { name: 'only-noise', options: (given) => ({ ...given, input: 'node/network/host/noise.ts' }) }
+  const files = await bundle({ folder: dir(), home: root, extension: '.ts' }, { plugins: [onlyNoise] })
+  const code = files.map((file) => file.code).join('')
+  assert.ok(code.includes('Noise_XX_25519'))
+  assert.not(code.includes('WebAssembly.Module'))
 })
 
 test.run()

@@ -1,8 +1,13 @@
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
 import { createHost, type Host } from '../../../node/network/host/host.ts'
+import { HeadGossip } from '../../../node/network/sync/gossip.ts'
+import { handClock } from '../../helper/clock.ts'
+import { spy } from '../../helper/spy.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { ports } from '../friends/member.ts'
+import { loopbackHost } from './loopback.ts'
 
 const test = suite('host')
 const topic = 'a topic'
@@ -121,6 +126,86 @@ test('a gossip stream that died is opened again while the connection lives', asy
     return heard.length > 0
   })
   assert.is(a.libp2p.getConnections().length, 1)
+})
+
+test('an incoming gossip stream is reset only if the library has stopped reading it', async ({ use }) => {
+  const clock = handClock()
+  const a = await loopbackHost(use, { ports: { clock: { ...ports.clock, every: clock.every } } })
+  const b = await loopbackHost(use)
+  await b.dial(a.addresses()[0])
+  const { streamsInbound } = a.libp2p.services.pubsub
+  const { rawStream } = await until(() => streamsInbound.get(b.id))
+  clock.pass(2 * limits.gossipTendMs)
+  assert.is(rawStream.status, 'open')
+  streamsInbound.delete(b.id)
+  clock.pass(2 * limits.gossipTendMs)
+  assert.is(rawStream.status, 'aborted')
+})
+
+test('the subscriptions of a disconnected peer are not replayed', async ({ use }) => {
+  const [a, b, heard] = await pair(use)
+  a.libp2p.services.pubsub.subscribe('later')
+  await say(a, 'after the subscription')
+  await until(() => heard.length > 0)
+  await a.hangUp(b.id)
+  await until(() => b.libp2p.services.pubsub.getPeers().length === 0)
+  b.gossipTopics.add('later')
+  assert.not(inside(b).topics.has('later'))
+})
+
+test('an idle gossipsub skips its heartbeats, and each kind of activity resumes them', async ({ use }) => {
+  const clock = handClock()
+  const { libp2p } = await loopbackHost(use, { ports: { clock } })
+  const { pubsub } = libp2p.services
+  const beats = async () => {
+    const before = pubsub.heartbeatTicks
+    await pubsub.heartbeat()
+    return pubsub.heartbeatTicks > before
+  }
+  const activities = {
+    subscribe: [topic],
+    publish: [topic, Buffer.from('a')],
+    unsubscribe: [topic],
+    handleReceivedRpc: [libp2p.peerId, { subscriptions: [], messages: [] }],
+    onPeerConnected: [libp2p.peerId, { status: 'closed' }],
+    onPeerDisconnected: [libp2p.peerId],
+  }
+  for (const [method, given] of Object.entries(activities)) {
+    clock.stand(600_000)
+    for (let i = 0; i < 10; i++) await beats()
+    assert.not(await beats(), `idle before ${method}`)
+    await pubsub[method](...given)
+    assert.ok(await beats(), method)
+  }
+})
+
+async function headGossipPair(use) {
+  const [a, b] = [await loopbackHost(use), await loopbackHost(use)]
+  const clock = handClock()
+  const blamed = []
+  const options = { clock, mesh: 'm', carriersOf: () => [b.id], onMisbehaved: (peer) => blamed.push(peer) }
+  const [sender, receiver] = [a, b].map((host) => use(new HeadGossip({ ...options, host })))
+  sender.watch(topic)
+  receiver.subscribe(topic)
+  await a.dial(b.addresses()[0])
+  await until(() => inside(a).topics.size > 0 && inside(a).streamsOutbound.has(b.id))
+  clock.stand(limits.gossipCalmMs)
+  return { a, b, sender, blamed }
+}
+
+test('subscribers are found without `getSubscribers`, which is too slow for every batch', async ({ use }) => {
+  const { a, b, sender } = await headGossipPair(use)
+  const [lookups, published] = ['getSubscribers', 'publish'].map((method) => spy(use, inside(a), method))
+  assert.equal(sender.connectedCarriers(topic), [b.id])
+  for (const name of [topic, 'without subscribers']) sender.publish(name, { bytes: Buffer.from('a') })
+  assert.equal([lookups.callCount(), published.callCount()], [0, 1])
+})
+
+test('gossipsub drops a rejected message from its cache', async ({ use }) => {
+  const { b, sender, blamed } = await headGossipPair(use)
+  sender.publish(topic, { bytes: Buffer.from('not a head') })
+  await until(() => blamed.length > 0)
+  assert.is(b.libp2p.services.pubsub.mcache.size, 0)
 })
 
 test.run()

@@ -4,7 +4,9 @@ import { multiaddrConnectionPair } from '@libp2p/utils'
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { tunedYamux } from '../../../node/network/host/muxer.ts'
+import { handClock } from '../../helper/clock.ts'
 import { silentLog } from '../../helper/silent-log.ts'
+import { spy } from '../../helper/spy.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 
@@ -81,6 +83,37 @@ test('a waiting stream sends when the connection drains, although another stream
   stream.onMuxerDrain()
   stream.onMuxerNeedsDrain()
   await until(() => stream.writeBufferLength === 0)
+})
+
+test('the small frames of one turn share a write', async ({ use }) => {
+  const clock = handClock()
+  const [connection] = multiaddrConnectionPair()
+  const muxer = tunedYamux(clock)({ logger: silentLog }).createStreamMuxer(connection)
+  use(() => muxer.abort(new Error('the test is over')))
+  clock.pass(0)
+  const writes = spy(use, connection, 'send')
+  for (let i = 0; i < 20; i++) await muxer.createStream()
+  clock.pass(0)
+  assert.is(writes.callCount(), 4)
+})
+
+test('small frames are not answered with a window update each', async ({ use }) => {
+  const ends = multiaddrConnectionPair()
+  const [from, to] = ends.map((end) => tunedYamux()({ logger: silentLog }).createStreamMuxer(end))
+  for (const muxer of [from, to]) use(() => muxer.abort(new Error('the test is over')))
+  let bytes = 0
+  to.addEventListener('stream', ({ detail }) =>
+    detail.addEventListener('message', ({ data }) => {
+      bytes += data.byteLength
+    }),
+  )
+  const answers = spy(use, ends[1], 'send')
+  const stream = await from.createStream()
+  for (let i = 0; i < 20; i++) {
+    stream.send(new Uint8Array(1))
+    await until(() => bytes > i)
+  }
+  assert.ok(answers.callCount() < 5, `${answers.callCount()} answers`)
 })
 
 test.run()

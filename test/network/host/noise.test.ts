@@ -4,11 +4,13 @@ import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddrConnectionPair } from '@libp2p/utils'
+import { Uint8ArrayList } from 'uint8arraylist'
 import * as assert from 'uvu/assert'
 import { fastAes } from '../../../node/network/host/aes.ts'
 import { type Cipher, chacha } from '../../../node/network/host/cipher.ts'
 import { fastNoise } from '../../../node/network/host/noise.ts'
 import { silentLog } from '../../helper/silent-log.ts'
+import { spy } from '../../helper/spy.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 
@@ -103,5 +105,28 @@ for (const { name, make } of all)
       assert.equal(heard, [])
       assert.ok(error instanceof Error)
     })
+
+test('a frame passes through our cipher without a further copy or an exception', async ({ use }) => {
+  const cipher = { ...chacha }
+  const { make } = ours(cipher)
+  const [one, other] = await pair(make, make)
+  const [sealed, opened] = [spy(use, cipher, 'seal'), spy(use, cipher, 'open')]
+  const lengths = spy(use, other.decoder, 'lengthDecoder')
+  const [frame, ...rest] = one.encrypt(new Uint8Array(10_000))
+  assert.is(rest.length, 0, 'the length and the ciphertext are one piece')
+  const [received] = [...other.decoder.decode(new Uint8ArrayList(frame.subarray(0, 100), frame.subarray(100)))]
+  assert.not(
+    lengths.calls.some(({ error }) => error),
+    'reading a length throws nothing',
+  )
+  const copies = spy(use, received, 'subarray')
+  assert.is(other.decrypt(received).byteLength, 10_000)
+  assert.equal([sealed.callCount(), opened.callCount(), copies.callCount()], [1, 1, 0])
+})
+
+test('each cipher is offered under its own protocol name', async () => {
+  const { encrypter } = await encrypterOf(ours({ ...chacha, protocol: '/other' }).make)
+  assert.is(encrypter.protocol, '/other')
+})
 
 test.run()
