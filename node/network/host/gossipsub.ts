@@ -16,7 +16,6 @@ interface Internals {
   status: { heartbeatTimeout?: NodeJS.Timeout }
   streamsOutbound: Map<string, { rawStream: Stream }>
   streamsInbound: Map<string, { rawStream: Stream }>
-  score: { rejectInvalidMessage(from: string, topic: string): void }
   handleReceivedRpc(from: LibPeerId, rpc: Rpc): Promise<void>
   handleReceivedSubscription(from: LibPeerId, topic: string, subscribe: boolean): boolean
   handleReceivedMessage(from: LibPeerId, message: RpcMessage): Promise<void>
@@ -33,7 +32,6 @@ const parts = [
   'status',
   'streamsOutbound',
   'streamsInbound',
-  'score.rejectInvalidMessage',
   'handleReceivedRpc',
   'handleReceivedSubscription',
   'handleReceivedMessage',
@@ -50,7 +48,6 @@ interface Rpc {
 }
 
 interface RpcMessage {
-  topic: string
   from?: Uint8Array
   key?: Uint8Array
   seqno?: Uint8Array
@@ -115,10 +112,7 @@ export function boundedGossipsub(
     const handle = inner.handleReceivedMessage.bind(pubsub)
     inner.handleReceivedMessage = async (from, message) => {
       // Batches have their own signatures. `StrictNoSign` forbids these fields, but the library accepts `from`.
-      if (message.from ?? message.key ?? message.seqno ?? message.signature) {
-        inner.score.rejectInvalidMessage(from.toString(), message.topic)
-        return
-      }
+      if (message.from ?? message.key ?? message.seqno ?? message.signature) return
       await handle(from, message)
     }
     keepOtherSubscriptions(inner, allowedTopics)

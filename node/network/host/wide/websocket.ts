@@ -96,7 +96,6 @@ function bounded(listener: ListenerInternals): Listener {
   const sockets = new Set<Socket>()
   listener.server.on('connection', (socket) => {
     sockets.add(socket)
-    socket.on('error', () => undefined)
     const unanswered = systemClock.after(limits.dialTimeoutMs, () => socket.bytesWritten === 0 && socket.destroy())
     socket.once('close', () => {
       unanswered.cancel()
