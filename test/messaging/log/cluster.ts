@@ -209,6 +209,7 @@ export class Machine {
   #isCut = false
   readUpTo = 0
   refusesPromises = false
+  promiseDelayMs = 0
 
   constructor(cluster: Cluster, name: string) {
     this.cluster = cluster
@@ -263,7 +264,7 @@ export class Machine {
       isCut: this.#isCut,
       save: (promised) =>
         new Promise((resolve, reject) => {
-          after(random.int(1, cluster.diskMsMax), () => {
+          after(random.int(1, cluster.diskMsMax) + this.promiseDelayMs, () => {
             if (this.refusesPromises) return reject(fullDisk)
             this.promised = promised
             resolve()

@@ -107,8 +107,9 @@ export class Campaign {
    */
   async #create(): Promise<void> {
     const { me, foundingVoters } = this.#options
-    this.election.startElection()
+    const { term } = this.election.startElection()
     await this.#saveCandidacy()
+    if (this.election.ballot.term !== term) return
     this.#replica.begin({
       after: beginning,
       continues: undefined,
@@ -394,7 +395,8 @@ export class Campaign {
    * batch that the voter has.
    */
   openFeed(): void {
-    if (!this.election.isCandidate) return
+    // A candidate that led before its own vote is on disk could crash, and then win the same term again (rule 2).
+    if (!this.election.isCandidate || this.#saved.term < this.election.ballot.term) return
     const { chain } = this.#replica.stored()
     const { held } = chain
     const opening = chain.opening(held.term)
