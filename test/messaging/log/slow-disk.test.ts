@@ -5,8 +5,8 @@ import { Cluster } from './cluster.ts'
 
 const test = suite('log')
 
-async function settledCluster() {
-  const cluster = new Cluster({ seed: 1 })
+async function settledCluster(seed = 1) {
+  const cluster = new Cluster({ seed })
   cluster.begin()
   await cluster.play(3_000)
   const leader = cluster.machines.find(({ partition }) => partition.isLeading)
@@ -37,6 +37,23 @@ test('a founder does not lead a term in which it has voted for another replica',
   await cluster.play(5_000)
   assert.is(founder.partition.stored.chain.opening(5), undefined)
   assert.ok(founder.partition.term > 5)
+})
+
+test('a write that is queued while the leader renews its term is confirmed only after its commit', async () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    const { cluster, leader, follower } = await settledCluster(seed)
+    const { partition } = leader
+    const { term } = partition
+    partition.onMessage(follower.id, { type: 'ahead', term: term + 1 })
+    partition.tick()
+    let wasCommitted: boolean | undefined
+    partition.setRegister({ name: 'queued', expect: 0, value: Buffer.from('1') }, () => {
+      wasCommitted = partition.stored.registers.committed('queued') !== undefined
+    })
+    await cluster.play(1_000)
+    assert.ok(partition.term > term)
+    assert.is(wasCommitted, true, `seed ${seed}`)
+  }
 })
 
 test.run()

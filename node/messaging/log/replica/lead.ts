@@ -171,11 +171,12 @@ export class Lead {
     this.#writer = writer
     this.#held = new Map()
     this.#quickVoters = new QuickVoters(opening)
+    // The opening commits the batches that are already sealed. The queued batches follow the opening.
+    this.#confirming = this.#confirming.map(({ seq, act }) => ({ seq: 1 + Math.max(0, seq - this.#sealed), act }))
     this.#sealed = 0
     this.#committed = 0
     this.#announced = undefined
     this.#isPaused = false
-    this.#confirming = this.#confirming.map(({ act }) => ({ seq: 1, act }))
     this.#run()
   }
 
@@ -396,7 +397,8 @@ export class Lead {
    */
   confirm(act: () => void): void {
     if (this.#queue.length === 0) this.#queue.push(new OpenBatch())
-    this.#confirming.push({ seq: this.#sealed + this.#queue.length, act })
+    // The opening comes before the queued batches, even if it is not sealed yet.
+    this.#confirming.push({ seq: Math.max(1, this.#sealed) + this.#queue.length, act })
     this.#run()
   }
 
