@@ -4,6 +4,7 @@
  * council. This state machine has no clock and does no IO: the caller saves the state before it sends a response.
  * Comments cite the rules in docs/internals/claims.md.
  */
+import type { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
 import {
   type Ballot,
@@ -44,6 +45,8 @@ const granted: Verdict = { outcome: 'granted' }
 const inherited: Ballot = { round: 0, by: '' }
 
 export class Arbiter {
+  /** After a failed assertion, this peer grants no requests and proposes no councils. */
+  readonly invariants: Invariants
   readonly #promises: Pick<Promises, 'set'>
   readonly #isRestored: boolean
   #council: Council
@@ -63,7 +66,8 @@ export class Arbiter {
    */
   readonly #heard = new Map<string, number>()
 
-  constructor(promises: Pick<Promises, 'set'>, saved: ReadonlyMap<string, unknown>) {
+  constructor(promises: Pick<Promises, 'set'>, saved: ReadonlyMap<string, unknown>, invariants: Invariants) {
+    this.invariants = invariants
     this.#promises = promises
     this.#isRestored = saved.has('restored')
     this.#council = (saved.get('council') as Council | undefined) ?? noCouncil
@@ -218,8 +222,19 @@ export class Arbiter {
   }
 
   #setSlot(council: string, name: string, slot: Slot): void {
-    this.#tables.get(council)?.slots.set(name, slot)
+    const table = this.#tables.get(council)
+    if (table?.isComplete && !this.#checkChange(table.slots.get(name) ?? slot, slot)) return
+    table?.slots.set(name, slot)
     this.#promises.set(`slot/${council}/${name}`, slot)
+  }
+
+  #checkChange({ promised: before }: Slot, { promised }: Slot): boolean {
+    const { invariants } = this
+    return (
+      invariants.check(!isHigher(before, promised), 'claim 1: a promise never falls') &&
+      invariants.check(promised.round !== 0 || promised.by === before.by, 'claim 3: round 0 takes only unused names') &&
+      invariants.check(!this.isSealed, 'claim 4: a sealed arbiter decides no names')
+    )
   }
 
   #setSeal(seal: Seal | undefined): void {

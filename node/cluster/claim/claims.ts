@@ -7,8 +7,10 @@
  * - `arbiter.ts` answers those requests, and `promises.ts` persists its state.
  * - `council.ts` tracks the current council. `succession.ts` and `electorate.ts` elect the next council.
  */
+
 import assert from 'node:assert'
 import { closedError } from '../../base/errors.ts'
+import { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
 import type { StateDb } from '../../base/ports.ts'
 import { operatingErrors, type Tasks } from '../../base/tasks.ts'
@@ -69,7 +71,8 @@ export class Claims {
 
   static async open(options: CouncilOptions, state: StateDb): Promise<Claims> {
     const promises = new Promises(state)
-    return new Claims(options, new CouncilKeeper(options, new Arbiter(promises, await promises.load()), promises))
+    const arbiter = new Arbiter(promises, await promises.load(), new Invariants(options.clock.tasks, 'the arbiter'))
+    return new Claims(options, new CouncilKeeper(options, arbiter, promises))
   }
 
   /** The peers that decide claims. Empty until the cluster's first claim. */
@@ -135,7 +138,7 @@ export class Claims {
       holder.id !== mine.id && (isExpired || isObsolete?.(holder.value) === true)
     const next: Change['next'] = (holder, isExpired) =>
       holder === undefined || isFree(holder, isExpired) ? mine : holder
-    const proposer = new Proposer(this.#keeper, random, { name, next })
+    const proposer = new Proposer(this.#keeper, random, { name, next }, this.tasks)
     const { token = 0, holder } = (await proposer.run(signal)) ?? {}
     const owner = holder && { peer: holder.peer, value: holder.value, token }
     let releasing: Promise<void> | undefined
@@ -160,7 +163,7 @@ export class Claims {
    */
   async #free(name: string, isFreed: (holder: Holder) => boolean, signal?: AbortSignal): Promise<void> {
     const next: Change['next'] = (holder) => (holder !== undefined && isFreed(holder) ? undefined : holder)
-    const proposer = new Proposer(this.#keeper, this.#options.random, { name, next })
+    const proposer = new Proposer(this.#keeper, this.#options.random, { name, next }, this.tasks)
     await this.#keeper.rounds.within(limits.claimLeaseMsMax, signal ? [signal] : [], (over) => proposer.run(over))
   }
 

@@ -55,7 +55,8 @@ export class CouncilKeeper {
     this.#promises = promises
     const follow = (council: Council) => this.#follow(council)
     this.rounds = new Rounds({ ...options, onCouncil: follow })
-    this.#succession = new Succession({ ...options, rounds: this.rounds, newId: () => this.newId(), onElected: follow })
+    const parts = { rounds: this.rounds, invariants: arbiter.invariants }
+    this.#succession = new Succession({ ...options, ...parts, newId: () => this.newId(), onElected: follow })
     options.calls.serve(claimCalls, ({ council, question }) => this.#answer(council, question))
     if (this.council.epoch > 0) this.#beginTicking()
   }
@@ -129,8 +130,11 @@ export class CouncilKeeper {
     // proposer does not know.
     if (this.council.epoch === 0 && question.type === 'seal') await this.#options.members.triedAll()
     if (this.#isClosed) throw closedError()
-    if (council.id !== this.council.id) return { council: this.council, verdict: { outcome: 'unable' } }
+    const { invariants } = this.#arbiter
+    const unable = { council: this.council, verdict: { outcome: 'unable' } } as const
+    if (council.id !== this.council.id || invariants.isBroken) return unable
     const verdict = this.#arbiter.answer(question)
+    if (invariants.isBroken) return unable
     await this.#promises.save()
     if (question.type !== 'seal' && question.type !== 'elect') return { council, verdict }
     return { council, verdict: { ...verdict, known: topRanked(this.#options.members.known()) } }

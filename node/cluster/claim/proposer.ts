@@ -3,8 +3,10 @@
  * docs/internals/claims.md.
  */
 
+import { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
 import type { Random } from '../../base/ports.ts'
+import type { Tasks } from '../../base/tasks.ts'
 import { stretchedMs } from '../../network/host/round-trips.ts'
 import type { CouncilKeeper } from './council.ts'
 import { isMajority } from './electorate.ts'
@@ -27,6 +29,8 @@ export class Proposer {
   readonly #keeper: CouncilKeeper
   readonly #random: Random
   readonly #change: Change
+  /** After a failed assertion, the change stays undecided. */
+  readonly #invariants: Invariants
   #round = 0
   /** How far the next ballot's round is above the highest round that this proposer has seen. */
   #step = 1
@@ -36,7 +40,8 @@ export class Proposer {
   /** True if the council rejected the name because its table of names is full. */
   isFull = false
 
-  constructor(keeper: CouncilKeeper, random: Random, change: Change) {
+  constructor(keeper: CouncilKeeper, random: Random, change: Change, tasks: Tasks) {
+    this.#invariants = new Invariants(tasks, `the claim of ${change.name}`)
     this.#keeper = keeper
     this.#random = random
     this.#change = change
@@ -56,7 +61,7 @@ export class Proposer {
         this.#needsElection = false
         await Promise.race([keeper.elect(), stopped])
         this.missing = keeper.missing
-      } else {
+      } else if (!this.#invariants.isBroken) {
         const ms = keeper.attemptMs(tries)
         const decided = await rounds.within(ms, [signal, term], (over) => this.#attempt(council, over))
         if (decided !== undefined) return decided
@@ -94,8 +99,10 @@ export class Proposer {
     // back first (rule 2). For a proposal from round 0, the fast path, the quorum is all arbiters.
     const isFast = best?.ballot.round === 0 && best.ballot.by !== ''
     const { length } = council.arbiters
-    if (holder === before.holder && (isFast ? agreeing.length === length : isMajority(agreeing.length, length)))
-      return before
+    if (holder === before.holder && (isFast ? agreeing.length === length : isMajority(agreeing.length, length))) {
+      const isDecided = isMajority(agreeing.length, length)
+      return this.#invariants.check(isDecided, 'claim 2: a reported owner is decided') ? before : undefined
+    }
     const ownership = holder === before.holder ? before : { token: Math.max(firstToken, before.token) + 1, holder }
     return (await this.#ask(council, { type: 'accept', name, ballot, ownership }, signal)) && ownership
   }
@@ -136,7 +143,8 @@ export class Proposer {
       ask: (peer, over) => keeper.rounds.ask(peer, council, question, over),
       next: (sofar) => (isWon(sofar) || isLost(sofar) ? undefined : arbiters),
     })
-    if (isWon(round)) return round
+    const hasMajority = isMajority(round.agreed.size, arbiters.length)
+    if (isWon(round) && this.#invariants.check(hasMajority, 'claim 1: a majority grants each phase')) return round
     this.#round = Math.max(this.#round, highestRound(round))
     // Other claims raise the promised round while this proposer backs off. Without a growing step, each of its ballots
     // would already be too low when it is sent.

@@ -2,11 +2,12 @@
  * Elects the first council, and replaces a council with its successor. Comments cite the rules in
  * docs/internals/claims.md.
  */
+import type { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { KnownMember, Members } from '../members/members.ts'
 import { chooseVoters } from '../members/voters.ts'
-import { electorateOf, rankedByHash } from './electorate.ts'
+import { electorateOf, isMajority, rankedByHash } from './electorate.ts'
 import { type Ballot, type Council, isHigher, type Proposal, pageOf, type Row, type Verdict } from './message.ts'
 import { hasRefusal, highestRound, type Round, type Rounds } from './rounds.ts'
 
@@ -14,6 +15,7 @@ export interface SuccessionOptions {
   readonly me: PeerId
   readonly members: Members
   readonly rounds: Rounds
+  readonly invariants: Invariants
   /** The number of members that must be known before the first council is elected. */
   readonly expectPeers: number
   newId(): string
@@ -83,7 +85,8 @@ export class Succession {
 
   /** Makes one attempt to elect the next council. The attempt ends early if `signal` aborts. */
   async attempt(council: Council, signal: AbortSignal): Promise<void> {
-    const { rounds, newId, onElected } = this.#options
+    const { rounds, newId, onElected, invariants } = this.#options
+    if (invariants.isBroken) return
     if (council.epoch === 0 && !(await this.#awaitDiscovery(signal))) return
     const ballot = { round: ++this.#round, by: newId() }
     const sealed = await this.#vote(council, signal, (peer, over) => this.#seal(peer, council, ballot, over))
@@ -95,6 +98,10 @@ export class Succession {
     )
     const next = accepted?.next ?? (await this.#install(council, sealed, signal))
     if (next === undefined) return
+    const earlier = [...sealed.agreed.values()].flatMap(({ succession }) => succession?.next ?? [])
+    const isNew = earlier.length === 0
+    if (!invariants.check(!isNew || this.#unfit.length === 0, 'claim 5: a new council has stored its table')) return
+    if (!invariants.check(isNew || earlier.includes(next), 'claim 6: an earlier election is completed')) return
     const elect = (peer: PeerId, over: AbortSignal) => rounds.ask(peer, council, { type: 'elect', ballot, next }, over)
     if ((await this.#vote(council, signal, elect)) !== undefined) onElected(next)
   }
@@ -132,7 +139,8 @@ export class Succession {
       if (hasRefusal(round, 'outbid') || signal.aborted) return undefined
       const { peers, hasQuorum } = this.#electorate(council, round)
       this.missing = peers.filter((peer) => !round.agreed.has(peer))
-      isWon = hasQuorum
+      const hasMajority = isMajority(peers.length - this.missing.length, peers.length)
+      isWon = hasQuorum && this.#options.invariants.check(hasMajority, 'claim 7: a majority elects a council')
       return isWon ? undefined : peers
     }
     const round = await this.#options.rounds.run({ signal, ask, next })

@@ -2,6 +2,7 @@
  * Finishes the commits that their authors have left unfinished. Every peer that stores the journal does this. See
  * docs/internals/queues.md, "Finishing a commit".
  */
+import { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { diskErrors, sendErrors, settleErrors } from '../../base/tasks.ts'
@@ -42,7 +43,8 @@ export class Finisher {
 
   constructor(log: TopicLog, options: FinisherOptions) {
     this.#options = options
-    this.journal = new Journal(log, options.clock)
+    const invariants = new Invariants(options.clock.tasks, 'the commit journal', () => this.close())
+    this.journal = new Journal(log, options.clock, invariants)
     this.#off = log.onChange(() => this.#checkSoon())
     this.recovered = this.journal
       .read()

@@ -2,6 +2,7 @@
 
 import { Serial } from '../../base/async.ts'
 import { DamageError } from '../../base/errors.ts'
+import type { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
@@ -39,10 +40,12 @@ export class Journal {
   /** The run that finished a commit most recently comes last. */
   readonly finished: Finished = new Map()
   readonly #clock: Clock
+  readonly #invariants: Invariants
   #offset = 0
   readonly #reads = new Serial()
 
-  constructor(log: TopicLog, clock: Clock) {
+  constructor(log: TopicLog, clock: Clock, invariants: Invariants) {
+    this.#invariants = invariants
     this.log = log
     this.#clock = clock
   }
@@ -54,6 +57,8 @@ export class Journal {
 
   /** Resolves with undefined if the commit is malformed. Rejects if a part cannot be read at the moment. */
   async load({ id, parts, offsets }: OpenCommit): Promise<Commit | undefined> {
+    if (!this.#invariants.check(offsets.size >= parts, 'journal: only a whole commit is applied'))
+      throw new DamageError(`commit ${textOf(id)} is incomplete`)
     const values: Uint8Array[] = []
     for (let part = 0; part < parts; part++) {
       const offset = offsets.get(part) as number
@@ -80,6 +85,8 @@ export class Journal {
     let beforeOffset = this.#offset
     for (const { offsets } of this.open.values()) beforeOffset = Math.min(beforeOffset, ...offsets.values())
     if (this.log.removable({ beforeOffset }, wallTime) === 0) return
+    const keepsOpen = this.open.values().every(({ offsets }) => offsets.values().every((at) => at >= beforeOffset))
+    if (!this.#invariants.check(keepsOpen, 'journal: trimming keeps the unfinished commits')) return
     await summarise()
     await this.log.retain({ beforeOffset }, wallTime)
   }

@@ -2,6 +2,7 @@
  * Lends records to other members. The dispatcher treats each loan like a local consumer. The visibility timeout of a
  * lent record is slightly longer here than at the borrower. The borrower's timeout therefore expires first.
  */
+import type { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { diskErrors, expecting, operatingErrors } from '../../../base/tasks.ts'
@@ -29,11 +30,13 @@ interface Loan extends DeliveryTarget {
 
 export class LentRecords {
   readonly #options: LentRecordsOptions
+  readonly #invariants: Invariants
   readonly #loans = new Set<Loan>()
   readonly #lent = new Map<string, { loan: Loan; delivery: Delivery }>()
 
-  constructor(options: LentRecordsOptions) {
+  constructor(options: LentRecordsOptions, invariants: Invariants) {
     this.#options = options
+    this.#invariants = invariants
   }
 
   /**
@@ -70,6 +73,7 @@ export class LentRecords {
       concurrency: max,
       push: (loaded) => {
         if (!dispatcher.deliver(loaded.delivery, limits.groupLoanGraceMs)) return
+        if (!this.#invariants.check(this.#loans.has(loan), 'loan: an ended loan gets no records')) return
         lent.push(loaded)
         // The dispatcher pushes all records of the loan in this microtask, so send them together in the next one.
         if (lent.length === 1) queueMicrotask(() => this.#sendLend(loan, id, lent))

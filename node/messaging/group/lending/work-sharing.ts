@@ -3,6 +3,7 @@
  * docs/internals/queues.md, "Lending".
  */
 
+import type { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Random, Timer } from '../../../base/ports.ts'
 import { expecting, operatingErrors } from '../../../base/tasks.ts'
@@ -36,6 +37,7 @@ interface MemberCounts extends Counts {
 
 export interface WorkSharingOptions extends Pick<LoansOptions, 'mayLend'> {
   clock: SteadyClock
+  invariants: Invariants
   me: PeerId
   random: Random
   backlog: Backlog
@@ -81,7 +83,7 @@ export class WorkSharing {
     }
     this.#dispatcher = parts.dispatcher
     this.#deliveryLog = parts.deliveryLog
-    this.#lent = new LentRecords({ ...parts, send, clock })
+    this.#lent = new LentRecords({ ...parts, send, clock }, this.#options.invariants)
     this.#borrowed = new BorrowedRecords({ ...parts, me, clock, send, onAcked, onSettled })
   }
 

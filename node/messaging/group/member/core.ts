@@ -1,5 +1,6 @@
 import { sleep } from '../../../base/async.ts'
 import { EventStream } from '../../../base/events.ts'
+import { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random } from '../../../base/ports.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
@@ -161,7 +162,9 @@ export class MemberCore {
     this.attendant = new Attendant(member, parts)
     this.backlog = new Backlog({ inLogOrder: slotCount(settings.type) === 1, settings })
     this.events.forget()
+    const invariants = new Invariants(clock.tasks, `the group of ${control}`, () => this.roster.leave())
     this.roster = new Roster({
+      invariants,
       me,
       run: clock.now(),
       settings,
@@ -207,6 +210,7 @@ export class MemberCore {
       deletedAt: () => parts.registry.deletedAt(control),
     })
     this.sharing = new WorkSharing({
+      invariants,
       me,
       clock,
       random: parts.random,

@@ -4,6 +4,7 @@
  *
  * The file is pure. `onBeat` applies a received heartbeat, and `tick` creates this member's next heartbeat.
  */
+import type { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { GroupSettings, PeerId } from '../../../base/types.ts'
 import type { VersionVector } from '../journal/coverage.ts'
@@ -49,6 +50,8 @@ export interface RosterOptions {
   me: PeerId
   run: number
   settings: GroupSettings
+  /** After a failed assertion, the member has no valid lease and cannot enter again. */
+  invariants?: Invariants
   hasRead?: (versions: VersionVector) => boolean
   /** Whether our peer is connected to any other peer. Default: true. */
   isLinked?: () => boolean
@@ -80,6 +83,8 @@ export class Roster {
    * extra slot allows a member to edit the list of voters.
    */
   readonly #slotCount: number
+  /** The term of our latest lease on each slot. */
+  readonly #grantedTerms: number[] = []
   #consumers = 1
   #grantedAt = Number.NEGATIVE_INFINITY
   #gathersUntil = Number.NEGATIVE_INFINITY
@@ -142,7 +147,8 @@ export class Roster {
    * our next heartbeat may reach them late.
    */
   isLeaseValid(now: number): boolean {
-    const { settings, isLinked } = this.#options
+    const { settings, isLinked, invariants } = this.#options
+    if (invariants?.isBroken) return false
     const from = this.#quorum ? (this.#quorum.majorityHeardAt() ?? Number.NEGATIVE_INFINITY) : this.#renewedAt(now)
     if (now - from <= settings.leaseMs - limits.groupGuardBeats * this.#beatMs) return true
     // If our peer has been alone for a long time, our lease lasts longer, because no other member could take over. The
@@ -296,7 +302,7 @@ export class Roster {
   }
 
   enter(now: number, hasPeers = false): void {
-    if (!this.#isLeaving) return
+    if (!this.#isLeaving || this.#options.invariants?.isBroken) return
     this.#isLeaving = false
     this.#firstLeavingBeat = Number.POSITIVE_INFINITY
     this.#entered = { at: now, beat: this.nextBeat }
@@ -395,6 +401,7 @@ export class Roster {
     if (this.#isLeaving) this.#firstLeavingBeat = Math.min(this.#firstLeavingBeat, this.#lastBeat)
     const view = this.#leaseView(now, isBusy, isLeaseValid)
     const changes = this.#leases.tick({ ...view, assignment, assignmentWithNewcomers, wasLastBeatWritten })
+    this.#checkTick(changes, isLeaseValid, isBusy)
     effects.push(...this.#ofRecords(changes))
     if (effects.some(({ type }) => type === 'granted')) this.#listening.onGranted(now)
     return { beat: this.#makeBeat(changes, now), effects }
@@ -461,6 +468,20 @@ export class Roster {
     this.#unannounced.onBeatWritten(beat)
     this.#writtenBeatMadeAt = madeAt
     this.#quorum?.onSent(beat, madeAt)
+  }
+
+  #checkTick(changes: readonly LeaseEffect[], isLeaseValid: boolean, isBusy: (slot: number) => boolean): void {
+    const { invariants } = this.#options
+    const isCutShort = ({ type, slot }: LeaseEffect) => type === 'lost' && slot < this.#slotCount && isBusy(slot)
+    if (isLeaseValid) invariants?.check(!changes.some(isCutShort), 'lease 7: a released slot has no record in flight')
+    else invariants?.check(this.#leases.state().held.length === 0, 'lease 4: an expired lease holds no slot')
+  }
+
+  #checkTerm({ type, slot, term }: LeaseEffect): void {
+    const { invariants } = this.#options
+    const last = this.#grantedTerms[slot] ?? 0
+    if (type === 'lost') invariants?.check(term === last, 'lease: a lease keeps its term')
+    else if (invariants?.check(term > last, 'lease: each new lease has a higher term')) this.#grantedTerms[slot] = term
   }
 
   #soon(now: number): number {
@@ -618,6 +639,7 @@ export class Roster {
    * notifies `#quorum`.
    */
   #ofRecords(effects: LeaseEffect[]): LeaseEffect[] {
+    for (const effect of effects) this.#checkTerm(effect)
     const elected = effects.find(({ type, slot }) => type === 'granted' && slot === this.#slotCount)
     if (elected !== undefined) this.#quorum?.onElected(elected.term)
     return effects.filter(({ slot }) => slot < this.#slotCount)

@@ -4,12 +4,13 @@
  */
 
 import { Serial } from '../../../base/async.ts'
+import type { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import { stretchedMs } from '../../../network/host/round-trips.ts'
 import type { PartitionOptions } from '../replica/partition.ts'
 import type { StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage } from '../transport/message.ts'
-import { type Ballot, Election } from './election.ts'
+import { type Ballot, Election, type Mandate } from './election.ts'
 import { isMajority } from './majority.ts'
 import { isVoteSigned, type Opening, signVote } from './opening.ts'
 import { beginning, isLater, latest, type Position } from './position.ts'
@@ -26,6 +27,7 @@ export interface Promised extends Ballot {
 
 /** The operations that `Campaign` needs from its `Partition`. */
 export interface Replica {
+  readonly invariants: Invariants
   stored(): StoredChain
   isLeading(): boolean
   isClosed(): boolean
@@ -153,6 +155,12 @@ export class Campaign {
     const leader = chain.opening(held.term)?.leader
     const { ballot } = this.election
     if (leader === undefined) return
+    const { invariants } = this.#replica
+    if (invariants.isBroken) {
+      // Report an empty copy, so that the leader does not wait for this replica as its standby.
+      if (leader !== me) send(leader, { type: 'held', held: { term: held.term, seq: 0 }, isUnsure: false })
+      return
+    }
     if (held.term < ballot.term) {
       if (!this.election.isCandidate && leader !== me) send(leader, { type: 'ahead', term: ballot.term })
       return
@@ -167,6 +175,8 @@ export class Campaign {
       )
       return
     }
+    const isPromised = held.term === this.#saved.term && held.term === this.election.ballot.term
+    if (!invariants.check(isPromised, 'election 5: a replica acknowledges only its promised term')) return
     if (leader !== me) send(leader, { type: 'held', held, isUnsure: this.isUnsure })
     else this.#replica.onHeld(held)
   }
@@ -194,6 +204,9 @@ export class Campaign {
           ? this.#saved
           : { held: chain.held, isAlone: this.#replica.electors().length <= 1 }
       const promised = { ...this.election.ballot, held, isAlone, isUnsure: this.isUnsure }
+      const { term, candidate = promised.candidate } = this.#saved
+      const isKept = promised.term > term || (promised.term === term && promised.candidate === candidate)
+      if (!this.#replica.invariants.check(isKept, 'election 2: a replica votes once per term')) return
       await this.#options.save(promised)
       this.#saved = promised
     }
@@ -259,7 +272,7 @@ export class Campaign {
         this.#options.onFailed(error)
         return
       }
-      if (this.election.ballot.term !== term) return
+      if (this.election.ballot.term !== term || !this.#checkVote(from)) return
     }
     const held = latest(this.#requiredOpening, this.#replica.stored().chain.held)
     const signature = isPreVote ? new Uint8Array(0) : signVote(key, topic, term, from, me)
@@ -410,7 +423,42 @@ export class Campaign {
     const isOpeningCommitted = !isLater({ term: held.term, seq: 1 }, chain.committed)
     const mandate = this.election.mandate(held, opening, isOpeningCommitted, this.desiredVoters)
     if (mandate === undefined) return
+    if (!this.#checkMandate(mandate, opening, isOpeningCommitted)) return
     this.#replica.begin({ ...mandate, after: held, continues: chain.feed(held.term), offset: chain.endOf(held) })
+  }
+
+  #checkVote(candidate: ReplicaId): boolean {
+    const { invariants } = this.#replica
+    const isSaved = this.#saved.term === this.election.ballot.term && this.#saved.candidate === candidate
+    return !invariants.isBroken && invariants.check(isSaved, 'election 2: a vote is on disk before it counts')
+  }
+
+  #checkMandate({ votes }: Mandate, { voters, before }: Opening, isOpeningCommitted: boolean): boolean {
+    const { invariants } = this.#replica
+    const { held } = this.#replica.stored().chain
+    const counted = new Map(votes.map(({ voter }) => [voter, this.election.voteOf(voter)]))
+    const hasVoted = (voter: ReplicaId) => counted.has(voter)
+    const isCaughtUp = counted.values().every((vote) => vote !== undefined && !isLater(vote.held, held))
+    const isSure = voters.every(hasVoted) || isMajority(voters, (voter) => counted.get(voter)?.isUnsure === false)
+    return (
+      invariants.check(isCaughtUp, 'election 3: the winner holds what its voters hold') &&
+      invariants.check(isOpeningCommitted || isMajority(before, hasVoted), 'election 9: the old voters elect too') &&
+      invariants.check(isSure, 'election 10: the winner has a sure majority, or all votes')
+    )
+  }
+
+  /** Asserts that this replica may start its current term with this opening. */
+  checkOpening({ after, votes, isRecovery }: Omit<Opening, 'term' | 'leader'>): boolean {
+    const { me, creator } = this.#options
+    const { invariants } = this.#replica
+    const isFounding = me === creator && after.term === 0 && votes.length === 0
+    const keepsAll = isFounding || !isLater(this.#replica.stored().chain.held, after)
+    const isEntitled = isRecovery ? this.election.ballot.term % termsPerRecovery === 0 : isFounding || votes.length > 0
+    return (
+      this.#checkVote(me) &&
+      invariants.check(keepsAll, 'election 4: the winner keeps everything that it holds') &&
+      invariants.check(isEntitled, 'election 11: only a founder or a recovery skips the election')
+    )
   }
 
   onElected(): void {

@@ -84,6 +84,10 @@ export class Election {
     return this.#ballot
   }
 
+  voteOf(voter: ReplicaId): Vote | undefined {
+    return this.#votes?.get(voter)
+  }
+
   onVote(vote: Vote): void {
     if (vote.term === this.#ballot.term) this.#votes?.set(vote.voter, vote)
   }

@@ -7,6 +7,7 @@
  * "Rule N" in the comments refers to the numbered list in docs/internals/logs.md, "Electing a leader".
  */
 
+import type { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
 import type { PeerId } from '../../../base/types.ts'
@@ -15,7 +16,7 @@ import { BodyBuilder, type RecordInput, recordSize } from '../../../base/wire/bo
 import type { Batch } from '../../../base/wire/head.ts'
 import type { Recipients } from '../../../network/sync/broadcast.ts'
 import type { FeedWriter } from '../../../storage/feed/writer.ts'
-import { reachedByMajority } from '../consensus/majority.ts'
+import { isMajority, reachedByMajority } from '../consensus/majority.ts'
 import type { Opening } from '../consensus/opening.ts'
 import type { Position } from '../consensus/position.ts'
 import { QuickVoters } from '../consensus/quick-voters.ts'
@@ -42,6 +43,7 @@ type Item = Append['items'][number]
 export interface LeadOptions
   extends Pick<PartitionOptions, 'stamp' | 'announce' | 'readsBlocks' | 'witnesses' | 'onSealed'> {
   readonly stored: StoredChain
+  readonly invariants: Invariants
   readonly isRecreated: boolean
   readonly clock: Pick<Clock, 'after' | 'now'>
   /** Sends a batch to the other replicas. This is called before the leader writes the batch to its own disk. */
@@ -440,6 +442,11 @@ export class Lead {
     if (this.#committed === 1 && voters.length === 1) this.#flush()
     if (seq <= this.#committed) return
     const isFirst = this.#committed === 0
+    const { invariants } = this.#options
+    const isHeld = isMajority(voters, (voter) => heldBy(voter) >= seq)
+    if (!invariants.check(isHeld, 'election 6: a majority holds a committed batch')) return
+    const isJoint = !isFirst || isMajority(before, (voter) => heldBy(voter) > 0)
+    if (!invariants.check(isJoint, 'election 9: a majority of the old voters holds the opening')) return
     this.#committed = seq
     stored.commit({ term, seq })
     this.#flush()
@@ -483,6 +490,9 @@ export class Lead {
     let count = 0
     for (const { end, outcome, onOutcomes } of this.#answers) {
       if (end > committedEnd) break
+      const named = 'offset' in outcome ? outcome.offset : 'conflict' in outcome ? outcome.conflict : null
+      const isCommitted = named === null || named < committedEnd
+      if (!this.#options.invariants.check(isCommitted, 'election 8: an answer names a committed record')) return
       count++
       const outcomes = due.get(onOutcomes)
       if (outcomes === undefined) due.set(onOutcomes, [outcome])

@@ -5,6 +5,7 @@
  */
 
 import { isError } from '../../../base/errors.ts'
+import { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random } from '../../../base/ports.ts'
 import { diskErrors, expecting } from '../../../base/tasks.ts'
@@ -16,7 +17,7 @@ import { FeedWriter } from '../../../storage/feed/writer.ts'
 import { Campaign, type Promised, termsPerRecovery } from '../consensus/campaign.ts'
 import { isMajority } from '../consensus/majority.ts'
 import type { Opening } from '../consensus/opening.ts'
-import type { Position } from '../consensus/position.ts'
+import { isLater, type Position } from '../consensus/position.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { Append, OnOutcomes, Replica } from '../contract.ts'
 import { bytesFrom, type LogRule, type Release, removalBy } from '../retention/removal.ts'
@@ -113,6 +114,8 @@ export interface PartitionOptions {
 
 export class Partition implements Replica {
   readonly #options: PartitionOptions
+  /** After a failed assertion, the replica neither leads, votes nor acknowledges. It still follows the leader. */
+  readonly invariants: Invariants
   readonly rewinds: Loader['rewinds']
   readonly #loader: Loader
   readonly #duties: LeaderDuties
@@ -131,10 +134,15 @@ export class Partition implements Replica {
     this.#options = options
     const onFailed = this.#onBackgroundError
     const stepDown = () => this.#stepDown()
+    this.invariants = new Invariants(options.clock.tasks, `partition ${options.topic}`, () => {
+      this.#campaign.election.giveUp()
+      stepDown()
+    })
     this.#loader = new Loader(options, { onStored: () => this.#onStored(), onRewind: stepDown, onFailed })
     this.rewinds = this.#loader.rewinds
     this.#backlog = new Backlog(() => this.stored, options.log, options.backlog)
     this.#campaign = new Campaign(options, {
+      invariants: this.invariants,
       stored: () => this.stored,
       isLeading: () => this.isLeading,
       isClosed: () => this.#isClosed,
@@ -389,6 +397,8 @@ export class Partition implements Replica {
   /** Reads the committed batch that contains `offset`. The result's `offset` is that of the batch's first record. */
   async batchAt(offset: number): Promise<{ batch: Batch; offset: number } | undefined> {
     const place = this.stored.chain.find(offset)
+    const isCommitted = place === undefined || !isLater(place.position, this.stored.chain.committed)
+    if (!this.invariants.check(isCommitted, 'election 7: only committed records are visible')) return undefined
     const batch = place && (await this.#options.log.read(place.feed, place.position.seq))
     return batch && { batch, offset: place.offset }
   }
@@ -399,6 +409,7 @@ export class Partition implements Replica {
 
   onMessage(from: ReplicaId, message: LogMessage): void {
     if (this.#isClosed) return
+    if (this.invariants.isBroken && ['claim', 'vote', 'invite'].includes(message.type)) return
     switch (message.type) {
       case 'claim':
         this.#campaign.onVoteRequest(from, message).catch(this.#onBackgroundError)
@@ -457,7 +468,7 @@ export class Partition implements Replica {
   tick(): void {
     if (this.#isClosed) return
     if (this.#lead !== undefined) this.#duties.tick(this.#lead)
-    else this.#campaign.tickAsFollower()
+    else if (!this.invariants.isBroken) this.#campaign.tickAsFollower()
     this.#loader.tick()
     this.#retain()
   }
@@ -519,6 +530,8 @@ export class Partition implements Replica {
 
   #onStored(): void {
     const { chain } = this.stored
+    const after = chain.opening(chain.held.term)?.after ?? chain.base
+    this.invariants.check(!isLater(after, chain.base) || chain.has(after), 'election 1: the log has no gap')
     const led = this.#lead?.opening?.term
     // Step down if we have stored a batch from the leader of a later term.
     if (led !== undefined && chain.held.term > led) this.#stepDown()
@@ -539,6 +552,7 @@ export class Partition implements Replica {
   }
 
   #begin(opening: Omit<Opening, 'term' | 'leader'>): void {
+    if (!this.#campaign.checkOpening(opening)) return
     const { me, key, topic, clock, random, onChange } = this.#options
     const { term } = this.#campaign.election.ballot
     this.#campaign.onElected()
@@ -559,6 +573,7 @@ export class Partition implements Replica {
       ...this.#options,
       isRecreated: isRecreated === true,
       stored: this.stored,
+      invariants: this.invariants,
       stamp: () => this.#stamp(),
       send: sendBatch,
       write: async (batch) => {
