@@ -50,6 +50,11 @@ export class Journal {
     return this.#committed >= count
   }
 
+  /** Asserts `hasCommitted`, before a step that others can see. */
+  checkCommitted(count: number): boolean {
+    return this.#partition.invariants.check(this.hasCommitted(count), 'journal: a change is committed before it shows')
+  }
+
   /** Returns the newest value of each key in the order of writing, or undefined if the records cannot be read now. */
   async load(): Promise<Map<string, unknown> | undefined> {
     const partition = this.#partition
@@ -81,6 +86,7 @@ export class Journal {
     this.#hasFailed = true
     this.#hasFailed = !this.#partition.append(append, (outcomes) => {
       this.#committed += outcomes.length
+      this.#partition.invariants.check(this.#committed <= this.#written, 'journal: each change commits once')
     })
   }
 
@@ -88,7 +94,10 @@ export class Journal {
    * Resolves when all earlier changes are committed, and a majority has confirmed that this peer is still the leader.
    * Never resolves if the leadership ends first.
    */
-  confirmed(): Promise<void> {
-    return new Promise((resolve) => this.#partition.confirm(resolve))
+  async confirmed(): Promise<void> {
+    const { written } = this
+    await new Promise<void>((resolve) => this.#partition.confirm(resolve))
+    // A failed check ends the leadership.
+    if (this.isCurrent && !this.checkCommitted(written)) await new Promise(() => {})
   }
 }

@@ -265,8 +265,9 @@ export class Transactions {
 
   async #finish(ending: StoredTransaction): Promise<void> {
     const { journal, append } = this.#parts
+    const { written } = journal
     if (journal.isDirty) await journal.confirmed()
-    if (!journal.isCurrent) return
+    if (!journal.isCurrent || !journal.checkCommitted(written)) return
     const { marked = ending, number: transaction, outcome: marker } = ending
     const block = encodeMarker({ ...refOf(marked), transaction, marker }, Math.floor(this.#now))
     const mark = (partition: PartitionKey) => append(partition, block).catch(expecting('NoLog'))

@@ -3,6 +3,7 @@
  * Inputs only change the state, and `#lend` then decides. See docs/internals/logs.md.
  */
 
+import { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { BlockReplica } from '../log/access/block-reads.ts'
@@ -34,6 +35,8 @@ export class Lender {
   readonly #logs: LogContext<BlockReplica>
   readonly #partition: BlockReplica
   readonly #group: string
+  /** After a failed assertion, this leader lends no more of the group's records. */
+  readonly #invariants: Invariants
   readonly #counts = { lent: 0, lentBytes: 0, returned: 0 }
   readonly #unwatch: () => void
   #mode: SharingMode
@@ -57,6 +60,7 @@ export class Lender {
     this.#logs = logs
     this.#partition = partition
     this.#group = group
+    this.#invariants = new Invariants(logs.clock.tasks, `group ${group} on ${partition.topic}`)
     this.#mode = mode
     this.store = store
     this.roster = new Roster(isNew ? [] : members, logs.steady.now())
@@ -239,7 +243,7 @@ export class Lender {
     const { unit } = waiting
     const { progress } = this.store
     if (progress.isDone(unit.first) && progress.firstOpenFrom(unit.first) >= unit.end) return true
-    if (this.#room <= 0) return false
+    if (this.#room <= 0 || this.#invariants.isBroken) return false
     const slot = this.#seating.usesSlots ? waiting.slot : undefined
     const seat = this.#seating.choose(unit, slot)
     if (seat === undefined) return false
@@ -247,6 +251,7 @@ export class Lender {
     if (seat === 'none') this.store.finish(open)
     if (seat === 'none' || open.length === 0) return true
     const { first, end } = unit
+    if (!this.#checkLoan(seat, end)) return false
     const tries = progress.triesIn(open)
     const loan: LoanHeader = {
       first,
@@ -261,6 +266,14 @@ export class Lender {
     this.#counts.lent += count
     this.#counts.lentBytes += unit.bytes
     return true
+  }
+
+  #checkLoan({ credit, isBlocked }: Seat, end: number): boolean {
+    return (
+      this.#invariants.check(this.roster.isComplete, 'loan: all consumers have reported their records') &&
+      this.#invariants.check(end <= this.#partition.committedEnd, 'loan: a lent record is committed') &&
+      this.#invariants.check(credit > 0 && !isBlocked, 'loan: the consumer has credit and room')
+    )
   }
 
   /** Removes records from the consumers that have them. Those are nearly always the records of `seat`. */

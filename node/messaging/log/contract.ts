@@ -1,5 +1,6 @@
 /** The interface on which all users of the replicated log stand. See docs/internals/replicated-log.md. */
 
+import type { Invariants } from '../../base/invariant.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { Appender } from './access/appender.ts'
@@ -41,6 +42,8 @@ export interface ReplicatedLog<R extends Replica = Replica> {
 export interface Replica {
   readonly topic: TopicName
   readonly voters: readonly ReplicaId[]
+  /** A failed check ends the leadership, and keeps this replica out of elections. */
+  readonly invariants: Pick<Invariants, 'check'>
   /** The first readable offset, the end of the committed records, and on the leader the end of all records. */
   readonly start: number
   readonly committedEnd: number

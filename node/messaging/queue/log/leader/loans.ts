@@ -52,6 +52,8 @@ export class Loans {
   lend(offset: number, holder: Holder, number: number, like: Note | undefined): Note | undefined {
     const { now, settings, partition } = this.#leader
     const before = this.#state.index.noteOf(offset) ?? undelivered
+    const isFree = this.#state.index.standingOf(offset) === 'ready' && before.state !== 'lent'
+    if (!partition.invariants.check(isFree, 'loan: only a ready message without a holder is lent')) return undefined
     if (before.attempt >= receivesMaxOf(settings)) return void this.giveUp(offset, 'max-receives')
     const [attempt, firstAt, until] = [before.attempt + 1, before.firstAt || now, now + settings.visibilityMs]
     const token = Math.max(partition.registers.version, before.token) + 1
@@ -61,6 +63,8 @@ export class Loans {
   }
 
   start(offset: number): void {
+    const isLent = this.#state.index.standingOf(offset) === 'lent'
+    if (!this.#leader.partition.invariants.check(isLent, 'loan: only a lent message is delivered')) return
     this.#state.index.move(offset, 'lent', this.#leader.now + this.#leader.settings.visibilityMs)
   }
 
@@ -84,6 +88,7 @@ export class Loans {
 
   /** Takes a message back after a failed delivery. */
   takeBack(offset: number, state: 'lapsed' | 'returned', delayMs = 0): void {
+    if (!this.#checkReturn(offset)) return
     const { now, settings, rules, logs } = this.#leader
     const { attempt, token, firstAt } = this.#state.index.noteOf(offset) as Note
     if (attempt >= receivesMaxOf(settings)) {
@@ -100,6 +105,7 @@ export class Loans {
 
   /** Takes back a message that no application has seen. */
   unlend(offset: number): void {
+    if (!this.#checkReturn(offset)) return
     const { attempt, token, firstAt } = this.#state.index.noteOf(offset) as Note
     const note = attempt > 1 ? this.#shared({ ...undelivered, attempt: attempt - 1, token, firstAt }) : undefined
     this.#state.change(offset, 'ready', note)
@@ -111,6 +117,12 @@ export class Loans {
       this.#state.change(offset, 'dying', this.#shared({ state, attempt, token, firstAt, until: 0 }))
       this.#leader.deadLetters.add(offset)
     } else this.#state.finish(offset)
+  }
+
+  #checkReturn(offset: number): boolean {
+    const { index } = this.#state
+    const mayReturn = index.noteOf(offset) !== undefined && index.standingOf(offset) !== 'dying'
+    return this.#leader.partition.invariants.check(mayReturn, 'loan: a finished or dead message never returns')
   }
 
   /** Returns `like` if it equals `note`, so that the two messages are stored as one run. */
