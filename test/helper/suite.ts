@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { suite as uvuSuite } from 'uvu'
 import { stretched } from '../../sim/real/chaos/until.ts'
+import { takeFailedAssertions } from './assertions.ts'
 
 export type Resource =
   | AsyncDisposable
@@ -152,6 +153,7 @@ async function runTest(act: (tools: TestTools) => unknown, deadlineMs: number): 
   for (let act = ends.pop(); act; act = ends.pop()) {
     await within(teardownMs, `a resource did not end within ${teardownMs} ms`, act).catch((error) => errors.push(error))
   }
+  errors.unshift(...takeFailedAssertions())
   if (errors.length === 1) throw errors[0]
   if (errors.length > 1) throw new AggregateError(errors, errors.map((error) => String(error)).join('\nand then: '))
 }

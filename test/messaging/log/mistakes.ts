@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { switchOffAssertions } from '../../../sim/mutant/project-copy.ts'
 import { mistakes } from './mistake-list.ts'
 
 const root = join(import.meta.dirname, '../../..')
@@ -15,6 +16,7 @@ try {
   for (const name of ['node', 'sim', 'test', 'package.json', 'tsconfig.json'])
     cpSync(join(root, name), join(folder, name), { recursive: true })
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
+  switchOffAssertions(folder)
   const missed: string[] = []
   for (const { name, why, file, find, replace, faults = [] } of mistakes) {
     if (names.length > 0 && !names.includes(name)) continue
