@@ -30,6 +30,7 @@ const layers: string[][] = [
     'validate',
     'overrides',
     'tasks',
+    'invariant',
     'pull-iterator',
     'async',
   ],

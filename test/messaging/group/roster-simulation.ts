@@ -1,7 +1,9 @@
 /** Rosters that exchange beats over a simulated network, under a simulated clock. */
 
+import { Invariants } from '../../../node/base/invariant.ts'
 import type { GroupSettings, PeerId } from '../../../node/base/types.ts'
 import { type Beat, beatMsOf, Roster, type RosterEffect } from '../../../node/messaging/group/membership/roster.ts'
+import { handClock } from '../../helper/clock.ts'
 
 export const settings: GroupSettings = {
   type: 'shared',
@@ -71,7 +73,8 @@ export class RosterSimulation {
 
   add(id: string, hasPeers = false): SimulatedMember {
     const me = id as PeerId
-    const roster = new Roster({ me, run: this.now, settings: this.#settings })
+    const invariants = new Invariants(handClock().tasks, `member ${me}`)
+    const roster = new Roster({ me, run: this.now, settings: this.#settings, invariants })
     const member: SimulatedMember = { id: me, roster, isPaused: false, effects: [] }
     // A newcomer reads its own disk and those that it reaches.
     const log = this.#logs.get(me) ?? []
