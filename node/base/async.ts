@@ -90,3 +90,14 @@ export class Serial {
     return this.#shared
   }
 }
+
+/** Returns a function whose concurrent calls share one run of `act`. */
+export function singleFlight<A extends unknown[], T>(act: (...args: A) => Promise<T>): (...args: A) => Promise<T> {
+  let running: Promise<T> | undefined
+  return (...args) => {
+    running ??= act(...args).finally(() => {
+      running = undefined
+    })
+    return running
+  }
+}

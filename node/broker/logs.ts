@@ -210,7 +210,7 @@ export class BrokerLog {
 
   async grow(partitions: number): Promise<void> {
     this.#require('alter')
-    await this.#logs.grow(this.#entry, partitions)
+    await this.#logs.creation.grow(this.#entry, partitions)
   }
 
   async delete(): Promise<void> {

@@ -37,20 +37,13 @@ export class MeshSchemas {
     const log = logOf(namespace)
     if (log === undefined) throw invalidArgument('namespace', namespace, 'shorter to have schemas')
     const { NamespaceSchemas } = await import('../messaging/schema/schema.ts')
-    const { logs, refreshRegistry } = this.#parts
+    const { logs } = this.#parts
     const isRequired = (subject: string) => this.requiredIn(namespace).some(([, each]) => each === subject)
     const toleratesJson = () => this.unmet.tolerate('Avro or Protobuf', 'JSON', jsonWarning)
     const pause = () => sleep(logs.clock, 0)
     const schemas =
       this.#open.get(namespace) ??
-      new NamespaceSchemas(log, {
-        logs,
-        refreshRegistry,
-        isRequired,
-        toleratesJson,
-        pause,
-        now: () => logs.clock.now(),
-      })
+      new NamespaceSchemas(log, { ...this.#parts, isRequired, toleratesJson, pause, now: () => logs.clock.now() })
     // A client can name any number of namespaces, so those without schemas are dropped.
     if (!this.#open.has(namespace) && this.#open.size >= idleMax)
       for (const [name, { journal }] of this.#open) if (!journal.exists) this.#open.delete(name)

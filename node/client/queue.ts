@@ -1,4 +1,5 @@
 /** Implements a queue over the local API. */
+import { singleFlight } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { sendHeaders } from '../base/message/headers.ts'
@@ -74,7 +75,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly #settings: SettingsSender<Omit<QueueOptions, 'codec'>>
   readonly #group: RemoteGroup<T>
   readonly #acks: ReceiptAcks
-  #creating: Promise<void> | undefined
+  readonly #sharedCreate = singleFlight(this.#create.bind(this))
   #isCreated = false
 
   constructor(parts: RemoteQueueParts<T>) {
@@ -127,10 +128,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     if (options.overflow === 'reject-publish' && options.engine !== 'log')
       return this.hasRoom().then((hasRoom) => (hasRoom ? undefined : Promise.reject(tooLong(this.name))))
     if (!this.#isCreated && (options.engine === 'log' || options.deadLetter !== undefined)) {
-      this.#creating ??= this.#create().finally(() => {
-        this.#creating = undefined
-      })
-      return this.#creating
+      return this.#sharedCreate()
     }
     // Neither permissions nor quotas limit the token, so its sends need not wait.
     if (!owner.link.endpoint.authorization.startsWith('Basic ')) return undefined

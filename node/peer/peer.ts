@@ -4,6 +4,7 @@
  */
 
 import type { Readable } from 'node:stream'
+import { singleFlight } from '../base/async.ts'
 import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
@@ -98,7 +99,7 @@ class RunningPeer implements Peer {
   readonly #archives = new Set<Readable>()
   /** The cleanup steps of the modules. `close()` runs them in reverse order. */
   readonly #undo: (() => unknown)[] = []
-  #measuring: Promise<string> | undefined
+  readonly #sharedMeasure = singleFlight(this.#measure.bind(this))
   #closing: Promise<void> | undefined
   #draining = false
 
@@ -448,10 +449,7 @@ class RunningPeer implements Peer {
 
   /** Concurrent calls share one measurement, because measuring can take longer than Prometheus's scrape interval. */
   metrics(): Promise<string> {
-    this.#measuring ??= this.#measure().finally(() => {
-      this.#measuring = undefined
-    })
-    return this.#measuring
+    return this.#sharedMeasure()
   }
 
   async #measure(): Promise<string> {

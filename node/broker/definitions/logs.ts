@@ -109,7 +109,7 @@ export function logKinds(parts: DefinitionParts): Record<string, Kind> {
         const options = { settings, stored, isGiven: false, codec: 'bytes', change: {} } as const
         const own = readableOf(namespace, name)
         const entry = logs.entries.find(own) ?? (await logs.create(own, options))
-        if (entry.partitions < partitions) await logs.grow(entry, partitions)
+        if (entry.partitions < partitions) await logs.creation.grow(entry, partitions)
         const before = logs.settings(entry)
         // False says that compaction was on earlier.
         await logs.store(entry, { ...before, ...stored, compact: compact || (before.compact && false) })

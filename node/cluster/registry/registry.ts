@@ -10,6 +10,7 @@
  * - `kind.ts` describes the rules for each kind of entry.
  */
 
+import { singleFlight } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
 import { diskErrors, expecting, type Tasks } from '../../base/tasks.ts'
@@ -87,7 +88,7 @@ export class Registry {
   readonly contact: Contact
   /** The last count of the temporary entries whose authors are absent. They do not count towards the size limits. */
   #abandoned = { count: 0, bytes: 0 }
-  #tidying: Promise<Entry | undefined> | undefined
+  readonly #sharedTidy = singleFlight(this.#tidy.bind(this))
 
   private constructor(options: RegistryOptions) {
     const { state, clock } = options
@@ -247,10 +248,7 @@ export class Registry {
    * time up to which entries are forgotten), it resolves with the new horizon entry.
    */
   tidy(): Promise<Entry | undefined> {
-    this.#tidying ??= this.#tidy().finally(() => {
-      this.#tidying = undefined
-    })
-    return this.#tidying
+    return this.#sharedTidy()
   }
 
   async #load(): Promise<void> {

@@ -290,7 +290,7 @@ export class PublicLog<T> implements Log<T> {
   }
 
   async grow(partitions: number): Promise<void> {
-    await this.#logs.grow(this.#writable(await this.#find()), partitions)
+    await this.#logs.creation.grow(this.#writable(await this.#find()), partitions)
   }
 
   async trim(place: Parameters<Log<T>['trim']>[0]): Promise<void> {

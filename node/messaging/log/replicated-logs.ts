@@ -76,9 +76,9 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   /** The last known leader and term of each partition. */
   readonly #leads = new Map<TopicName, string>()
   readonly waits: Waits
-  readonly #creation: Creation
+  readonly creation: Creation
   readonly naming: Naming
-  readonly reads: Reads
+  readonly reads = new Reads(this)
   readonly recovery: Recovery
   readonly calls: LeaderCalls
   readonly blocks: Blocks
@@ -97,29 +97,25 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   constructor(options: LogsOptions) {
     this.#options = options
     this.entries = new LogEntries(options.registry, options.tell)
-    const { entries } = this
     const { clock, random } = options
     this.random = random
     this.clock = clock
     this.steady = options.host.clock
     this.topics = options.topics
-    const waits = new Waits(clock)
-    this.waits = waits
+    this.waits = new Waits(clock)
     const shared = {
       ...options,
-      entries,
-      waits,
+      entries: this.entries,
+      waits: this.waits,
       me: () => this.me,
       isThere: (replica: ReplicaId) => this.isThere(replica),
       remotes: () => this.remotes,
     }
-    const newId = () => Buffer.from(random.bytes(8)).toString('hex')
-    this.naming = new Naming({ ...shared, newId, now: () => clock.now() })
+    this.naming = new Naming(shared)
     this.replicas = new Replicas(this, shared)
     this.friends = options.friends
-    this.#creation = new Creation(this, options)
+    this.creation = new Creation(this, options)
     this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.replicas.open(topic) })
-    this.reads = new Reads(this)
     this.leaders = new Leaders(this, options.presence)
     this.calls = new LeaderCalls(this, options)
     this.blocks = new Blocks(this)
@@ -157,18 +153,11 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   }
 
   create(name: TopicName, options: CheckedLogOptions): Promise<LogEntry & { isNew: boolean }> {
-    return this.#creation.create(name, options)
-  }
-
-  /** Adds partitions to a log. Rejects with `InvalidOption` or `NoMajority`. */
-  async grow(entry: LogEntry, partitions: number): Promise<void> {
-    if (this.settings(entry).terminatedAt !== undefined)
-      throw new GrapevineError('LogTerminated', `log ${entry.name} is terminated, and cannot grow`, { log: entry.name })
-    return this.#creation.grow(entry, partitions)
+    return this.creation.create(name, options)
   }
 
   delete(entry: LogEntry): Promise<void> {
-    return this.#creation.delete(entry)
+    return this.creation.delete(entry)
   }
 
   /** Rejects with `InvalidOption`. */
@@ -260,12 +249,6 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     return this.remotes?.silentMs(peer)
   }
 
-  hasOutdatedLeader(topic: TopicName): boolean {
-    if (this.partition(topic)?.isLeading) return false
-    const leader = this.leaderOf(topic)
-    return leader !== undefined && this.remotes?.isOutdated(leader) === true
-  }
-
   /** Whether a majority of the partition's voters has sent a message recently. */
   hearsMajority({ voters }: Replica, withinMs: number = limits.logHeardMs): boolean {
     const silentMs = (voter: ReplicaId) => this.silentMs(peerOf(voter)) ?? Number.POSITIVE_INFINITY
@@ -338,7 +321,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   #onLog(entry: LogEntry): void {
     // Even without a replica, an earlier release would take the queue for an empty classic queue.
     if (entry.queue) this.clock.tasks.run('raise the format', this.#options.store.raiseFormat(), diskErrors)
-    this.#creation.openIfFounder(entry)
+    this.creation.openIfFounder(entry)
   }
 
   #onDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): void {

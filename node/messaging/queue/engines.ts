@@ -45,7 +45,7 @@ export class Engines {
   readonly #queues: Queues
   /** The latest creation or change of each queue that is still being stored. */
   readonly #pending = new Map<TopicName, Promise<void>>()
-  readonly #listeners = new Listeners<TopicName>()
+  readonly moveListeners = new Listeners<TopicName>()
   readonly #settings = new Map<TopicName, GroupSettings>()
   /** Caches the parsed AMQP declarations, because each confirmation asks for its queue's type. */
   readonly #declared = new Map<TopicName, { text: string; type: unknown }>()
@@ -172,13 +172,9 @@ export class Engines {
     this.#declared.delete(name)
   }
 
-  onMove(name: TopicName, act: () => void): () => void {
-    return this.#listeners.add(name, act)
-  }
-
   onMoved(name: TopicName): void {
     this.onChanged(name)
-    this.#listeners.call(name)
+    this.moveListeners.call(name)
   }
 
   #requireSupport(): void {

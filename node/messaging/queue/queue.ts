@@ -63,7 +63,7 @@ import {
 export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'earlySends'> {
   name: TopicName
   codec: Codec
-  engines: Pick<Engines, 'onMove' | 'pending' | 'migrate' | 'senderTo'>
+  engines: Pick<Engines, 'moveListeners' | 'pending' | 'migrate' | 'senderTo'>
   isFifo: boolean
   /** Whether `createLog` must be called before the queue is used. */
   needsLog(): boolean
@@ -336,7 +336,7 @@ export class PublicQueue<T> implements Queue<T> {
       flow: seat === undefined ? this.flow : undefined,
       takeSeat: () => seat ?? rules.consumers.enter(this.name, false),
       start: (its) => (findLog() ?? this.backend).consume<T>(codec, own, its),
-      onMove: (act) => engines.onMove(this.name, act),
+      onMove: (act) => engines.moveListeners.add(this.name, act),
     })
   }
 

@@ -2,6 +2,7 @@
  * Counts the messages that wait for each durable session. Messages have no index by subject, so a count reads the
  * messages that have arrived since the last count, or since the session's saved position, once for all sessions.
  */
+import { singleFlight } from '../../base/async.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -32,7 +33,7 @@ export class SessionBacklogs {
   readonly #clock: Clock
   #counts = new WeakMap<Row, SessionBacklog>()
   #log: TopicLog | undefined
-  #counting: Promise<void> | undefined
+  readonly #sharedCount = singleFlight(this.#count.bind(this))
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -44,10 +45,7 @@ export class SessionBacklogs {
   }
 
   update(table: SessionTable, log: TopicLog): Promise<void> {
-    this.#counting ??= this.#count(table, log).finally(() => {
-      this.#counting = undefined
-    })
-    return this.#counting
+    return this.#sharedCount(table, log)
   }
 
   async #count(table: SessionTable, log: TopicLog): Promise<void> {

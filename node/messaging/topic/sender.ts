@@ -143,11 +143,7 @@ export class Sender<T> {
         for (const each of values) {
           let record = this.#outgoing(each)
           if (this.#isGuarded) record = await this.#fitting(record)
-          if (!this.#offer(bulk, record)) {
-            record = copyOf(record)
-            do await this.#room(bulk)
-            while (!this.#offer(bulk, record))
-          }
+          if (!this.#offer(bulk, record)) await this.#addLater(bulk, copyOf(record))
           if (bulk.error !== undefined) break
           if (++queued % turnRecords > 0) continue
           const pause = this.#parts.breathe()
@@ -174,11 +170,7 @@ export class Sender<T> {
       for await (const each of { [Symbol.asyncIterator]: () => iterator }) {
         let record = this.#outgoing(each)
         if (this.#isGuarded) record = await this.#fitting(record)
-        if (!this.#offer(bulk, record)) {
-          record = copyOf(record)
-          do await this.#room(bulk)
-          while (!this.#offer(bulk, record))
-        }
+        if (!this.#offer(bulk, record)) await this.#addLater(bulk, copyOf(record))
         if (bulk.error !== undefined) break
       }
     })()
@@ -215,10 +207,12 @@ export class Sender<T> {
     )
   }
 
-  /** Resolves when the queue may have space. The caller must check again, because other publishers compete for it. */
-  #room(bulk: Bulk): Promise<void> {
-    bulk.isFilling = false
-    return bulk.queuedBytes >= bulkBytes ? bulk.changes.next() : this.#parts.writer().room()
+  /** Waits for space in a loop, because other publishers compete for it. */
+  async #addLater(bulk: Bulk, record: RecordInput): Promise<void> {
+    do {
+      bulk.isFilling = false
+      await (bulk.queuedBytes >= bulkBytes ? bulk.changes.next() : this.#parts.writer().room())
+    } while (!this.#offer(bulk, record))
   }
 
   /** Adds the record, unless the bulk has failed. Returns false if the caller must wait for room and offer it again. */
@@ -262,18 +256,14 @@ class Single implements Sink {
   isForced: boolean | undefined = false
   readonly confirm: Confirm
   readonly timeoutMs: number
-  readonly #resolve: (receipt: Receipt) => void
+  readonly onDone: (receipt: Receipt) => void
   readonly #reject: (error: unknown) => void
 
   constructor(confirmOptions: ConfirmOptions, resolve: (receipt: Receipt) => void, reject: (error: unknown) => void) {
     this.confirm = confirmOptions.confirm
     this.timeoutMs = confirmOptions.timeoutMs
-    this.#resolve = resolve
+    this.onDone = resolve
     this.#reject = reject
-  }
-
-  onDone(receipt: Receipt): void {
-    this.#resolve(receipt)
   }
 
   onFailed(_count: number, _bytes: number, error: unknown): void {

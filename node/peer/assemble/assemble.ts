@@ -70,14 +70,8 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     },
   })
   onClose(() => membership.close())
-  const users = new MeshUsers({
-    registry: entries,
-    random,
-    clock,
-    tell,
-    registryFetched,
-    outdated: () => members.outdated(),
-  })
+  const outdated = () => members.outdated()
+  const users = new MeshUsers({ registry: entries, random, clock, tell, registryFetched, outdated })
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })

@@ -2,6 +2,7 @@
  * Watches the free space of the disk, and decides which writes may use what is left. See docs/internals/store.md, "A
  * full disk".
  */
+import { singleFlight } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, DiskRoom, Timer } from '../../base/ports.ts'
@@ -45,7 +46,7 @@ export class DiskSpace {
   readonly #listeners = new Set<() => void>()
   readonly #timer: Timer | undefined
   #writtenBytes = 0
-  #measuring: Promise<void> | undefined
+  readonly #sharedMeasure = singleFlight(this.#measure.bind(this))
   #overQuota: Timer | undefined
 
   constructor(options: SpaceOptions) {
@@ -65,10 +66,7 @@ export class DiskSpace {
   }
 
   measure(): Promise<void> {
-    this.#measuring ??= this.#measure().finally(() => {
-      this.#measuring = undefined
-    })
-    return this.#measuring
+    return this.#sharedMeasure()
   }
 
   /** Runs a write that can be repeated after `StorageFull`. Rejects with that error if the write may have no room. */

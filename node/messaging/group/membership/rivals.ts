@@ -3,7 +3,7 @@
  * can be granted without the usual waiting time. See docs/internals/queues.md, "Leases".
  */
 
-import { sleep } from '../../../base/async.ts'
+import { singleFlight, sleep } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
@@ -33,7 +33,7 @@ export class Rivals {
   readonly #known: Set<PeerId>
   readonly #offPresence: () => void
   #changedAt = Number.NEGATIVE_INFINITY
-  #ready: Promise<void> | undefined
+  readonly #sharedWaitUntilReady = singleFlight(this.#waitUntilReady.bind(this))
 
   constructor(options: RivalsOptions) {
     this.#options = options
@@ -64,10 +64,7 @@ export class Rivals {
    */
   async confirmKnown(control: TopicName): Promise<boolean> {
     const { sync } = this.#options
-    this.#ready ??= this.#waitUntilReady().finally(() => {
-      this.#ready = undefined
-    })
-    await this.#ready
+    await this.#sharedWaitUntilReady()
     // Fetch the control messages of every friend, so that we see all claims that were written so far. If a friend
     // writes a claim later, that friend sees our claim, because it also fetches our messages before it takes the slot.
     const haveAnswered = this.#isReady && (await sync.settled(control, answerMs, 'level'))

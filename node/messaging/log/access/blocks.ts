@@ -78,7 +78,8 @@ export class Blocks {
    * Rejects with `BlockRefused`, or with the errors of `Log.append`.
    */
   async append(topic: TopicName, block: Uint8Array, timeoutMs: number): Promise<number> {
-    if (this.#logs.hasOutdatedLeader(topic)) throw new BlockRefused('old-voter')
+    const leader = this.#logs.partition(topic)?.isLeading ? undefined : this.#logs.leaderOf(topic)
+    if (leader !== undefined && this.#logs.remotes?.isOutdated(leader)) throw new BlockRefused('old-voter')
     let appender = this.#appenders.get(topic)
     if (appender === undefined) {
       const name = this.#logs.entries.ofTopic(topic)?.name ?? topic

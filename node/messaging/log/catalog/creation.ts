@@ -41,7 +41,10 @@ export class Creation {
     return { ...entry, isNew }
   }
 
+  /** Rejects with `InvalidOption` or `NoMajority`. */
   async grow(entry: LogEntry, partitions: number): Promise<void> {
+    if (this.#logs.settings(entry).terminatedAt !== undefined)
+      throw new GrapevineError('LogTerminated', `log ${entry.name} is terminated, and cannot grow`, { log: entry.name })
     const grown = await this.#claimPartitions(entry, partitions)
     const added = topicsOf(grown).slice(entry.partitions)
     const topics = added.filter((topic) => founderOf(grown, topic) === this.#logs.me)

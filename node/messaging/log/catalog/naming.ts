@@ -13,12 +13,11 @@ import type { LogsOptions } from '../options.ts'
 import type { Waits } from '../waits.ts'
 import type { LogEntries, LogEntry } from './entries.ts'
 
-export interface NamingOptions extends Pick<LogsOptions, 'claims' | 'registryFetched' | 'awaited'> {
+export interface NamingOptions
+  extends Pick<LogsOptions, 'claims' | 'registryFetched' | 'awaited' | 'random' | 'clock'> {
   readonly entries: LogEntries
   readonly waits: Waits
   me(): ReplicaId
-  newId(): string
-  now(): number
 }
 
 /** The log that owns a name. `unpublished` is the log's signed entry, if the registry does not have the entry yet. */
@@ -49,7 +48,7 @@ export class Naming {
       if (waits.isClosed) throw closedError()
       const known = entries.find(name)
       if (known !== undefined) return { entry: known }
-      const id = this.#options.newId()
+      const id = Buffer.from(this.#options.random.bytes(8)).toString('hex')
       const signed = await this.#decide(name, settings, id)
       const entry = signed === undefined ? undefined : entries.read(signed)
       if (signed === undefined || entry === undefined) continue
@@ -134,10 +133,10 @@ export class Naming {
    * Returns undefined if no winner was decided, but the registry now has a log with this name.
    */
   async #decide(name: TopicName, settings: LogSettings, id: string): Promise<string | undefined> {
-    const { entries, claims, me, now } = this.#options
+    const { entries, claims, me, clock } = this.#options
     if (name.includes('@')) throw new GrapevineError('NoLog', `there is no log ${name}`, { log: name })
     const isRecreated = (await entries.wasUsed(name)) || undefined
-    const value = entries.draft({ ...settings, id, name, creator: me(), created: now(), isRecreated })
+    const value = entries.draft({ ...settings, id, name, creator: me(), created: clock.now(), isRecreated })
     const isObsolete = (signed: string) => this.#isDeleted(signed)
     const result = await claims.claim(claimOf(name), { value, isObsolete, timeoutMs: limits.confirmTimeoutMs })
     if (result.outcome === 'won' || result.outcome === 'lost') return result.owner.value
