@@ -20,6 +20,8 @@ export interface JoiningOptions {
   readonly events: Pick<PeerEvents, 'warn'>
   joins(): JoinStatus[]
   isAnswered(): boolean
+  /** Whether the cards of all connected peers have arrived. */
+  knowsFriends(): boolean
   /** False if all join addresses refuse connections. */
   mayReachJoin(): boolean
 }
@@ -59,9 +61,10 @@ export class Joining {
 
   /** Call this regularly, and when a peer appears. */
   update(): void {
-    if (this.#state === 'joined') return
-    const state = this.#findState()
-    if (state === 'joined' || this.#isAnswered()) this.#options.presence.announceJoined()
+    const state = this.#state === 'joined' ? 'joined' : this.#findState()
+    // Other applications take this news to mean that the cluster has no disks, and it can overtake a server's card.
+    if (!this.#options.disks.exist && (state === 'joined' || (this.#isAnswered() && this.#options.knowsFriends())))
+      this.#options.presence.announceJoined()
     if (state === this.#state) return
     this.#state = state
     if (state === 'trying') return
@@ -92,10 +95,11 @@ export class Joining {
 
   /** Discovery can lead to the cluster too. It can also lead to other applications that lack the secret. */
   #hasMet(): boolean {
-    const { presence, disks, hasSecret } = this.#options
+    const { presence, disks, hasSecret, knowsFriends } = this.#options
     if (presence.size === 0) return false
     // The address may lead to another application, which is itself still looking for the cluster.
-    if (this.#isAnswered()) return disks.exist || ![...presence.cards()].some(({ isJoining }) => isJoining)
+    if (this.#isAnswered())
+      return disks.exist || (knowsFriends() && ![...presence.cards()].some((its) => its.isJoining))
     // The peer at the address has restarted with a new id.
     if (this.#failed?.cause === 'identity') return true
     return disks.exist && (hasSecret || (this.#failures === 0 && this.#state === 'alone'))

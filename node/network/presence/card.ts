@@ -44,7 +44,7 @@ export interface Card {
   storage?: 'memory' | 'disk'
   /** The peer is about to stop, and is handing over its votes. */
   isLeaving?: true
-  /** The peer runs in memory, and none of its join addresses has answered yet. */
+  /** The peer runs in memory, and its join addresses lead, or may yet lead, to members with disks. */
   isJoining?: true
   /** Since this time, the peer's free space is below its watermark, so it may refuse records. */
   lowSince?: number

@@ -230,6 +230,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     presence,
     events,
     isAnswered,
+    knowsFriends: () => friends.ids().every((peer) => presence.card(peer) !== undefined),
     joins: () => [...friends.joins(), ...assembly.discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],
     mayReachJoin: () => friends.mayReachJoin(),
   })

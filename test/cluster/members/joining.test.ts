@@ -1,5 +1,7 @@
 /** A peer in memory that does not reach the cluster in `join`. */
+
 import * as assert from 'uvu/assert'
+import { Joining } from '../../../node/cluster/members/joining.ts'
 import { addressesOf, peerOf } from '../../helper/mesh.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
@@ -57,5 +59,31 @@ for (const options of [{ ephemeral: true }, { role: 'guest' }])
       const app = await add({ ...options, neverAlone: true, join: [server] })
       assert.match((await refusal(on(app, (peer) => peer.topic('news').publish(1)))).message, 'still joining')
     }))
+
+test("applications do not take their cluster for diskless while a server's card is on its way", () => {
+  const cards = [{ isJoining: true }, { isJoining: true }]
+  const views = cards.map(() => ({ exist: false, isAnswered: false, knowsFriends: true }))
+  const apps = views.map((view, at) => {
+    const announceJoined = () => delete cards[at].isJoining
+    return new Joining({
+      clock: { now: () => 0 },
+      disks: view,
+      presence: { size: 1, self: () => cards[at], cards: () => [cards[1 - at]], announceJoined },
+      isAnswered: () => view.isAnswered,
+      knowsFriends: () => view.knowsFriends,
+      joins: () => [{ state: 'trying' }],
+    })
+  })
+  const statesAfter = (at, change) => {
+    Object.assign(views[at], change)
+    for (const app of apps) app.update()
+    return apps.map(({ state }) => state)
+  }
+  // The second application has reached the first, which then reaches a server.
+  assert.equal(statesAfter(1, { isAnswered: true }), ['trying', 'trying'])
+  assert.equal(statesAfter(0, { isAnswered: true, knowsFriends: false }), ['trying', 'trying'])
+  assert.equal(statesAfter(0, { exist: true, knowsFriends: true }), ['joined', 'trying'])
+  assert.equal(statesAfter(1, { exist: true }), ['joined', 'joined'])
+})
 
 test.run()
