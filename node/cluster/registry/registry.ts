@@ -88,7 +88,6 @@ export class Registry {
   readonly contact: Contact
   /** The last count of the temporary entries whose authors are absent. They do not count towards the size limits. */
   #abandoned = { count: 0, bytes: 0 }
-  readonly #sharedTidy = singleFlight(this.#tidy.bind(this))
 
   private constructor(options: RegistryOptions) {
     const { state, clock } = options
@@ -247,9 +246,7 @@ export class Registry {
    * Retries failed writes and forgets old ended entries. Call this periodically. If the call has moved the horizon (the
    * time up to which entries are forgotten), it resolves with the new horizon entry.
    */
-  tidy(): Promise<Entry | undefined> {
-    return this.#sharedTidy()
-  }
+  readonly tidy = singleFlight(this.#tidy.bind(this))
 
   async #load(): Promise<void> {
     const damaged: string[] = []

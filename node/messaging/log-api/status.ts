@@ -1,5 +1,5 @@
 /** Builds the public status of a log from the state that each partition's leader has reported. */
-import type { LogPartition, LogStatus, LogSummary } from '../../base/types.ts'
+import type { LogPartition, LogStatus } from '../../base/types.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
 import { peerOf } from '../log/consensus/replica-id.ts'
 import type { PartitionView } from '../log/transport/views.ts'
@@ -10,11 +10,10 @@ import type { Logs } from './logs.ts'
 export async function logStatusOf(logs: Logs, entry: LogEntry): Promise<LogStatus> {
   const views = Promise.all(topicsOf(entry).map((topic) => logs.view(topic)))
   const [known, coordinated] = await Promise.all([views, new CoordinatedGroups(logs, entry).names()])
-  const status = statusOf(logs.entries.summaryOf(entry), known)
+  const status = statusOf(logs, entry, known)
   const bindings = logs.bindings.list(entry)
   return {
     ...status,
-    ...(entry.queue && { queue: entry.queue.name }),
     groups: [...status.groups, ...(coordinated ?? [])].sort(),
     ...(coordinated === undefined && { lacksKafkaGroups: true }),
     ...(bindings.length > 0 && { bindings }),
@@ -29,20 +28,14 @@ export async function logStatusesOf(logs: Logs, isLocal: boolean): Promise<LogSt
   if (!isLocal) return Promise.all(logs.entries.all().map((entry) => logStatusOf(logs, entry)))
   return logs.entries.all().map((entry) => {
     const partitions = topicsOf(entry).map((topic) => logs.partition(topic))
-    const status = statusOf(
-      logs.entries.summaryOf(entry),
-      partitions.map((each) => each && logs.leaders.viewOf(each)),
-    )
-    return {
-      ...status,
-      ...(entry.queue && { queue: entry.queue.name }),
-      state: status.state.filter(({ voters }) => voters.length > 0),
-    }
+    const views = partitions.map((each) => each && logs.leaders.viewOf(each))
+    const status = statusOf(logs, entry, views)
+    return { ...status, state: status.state.filter(({ voters }) => voters.length > 0) }
   })
 }
 
 /** Builds a log's status. `views[i]` is the state of partition `i`, or undefined if that state is unknown. */
-function statusOf(summary: LogSummary, views: readonly (PartitionView | undefined)[]): LogStatus {
+function statusOf(logs: Logs, entry: LogEntry, views: readonly (PartitionView | undefined)[]): LogStatus {
   const state = views.map((view, partition): LogPartition => {
     if (view === undefined) return { partition, leader: undefined, term: 0, voters: [], copies: [], end: 0 }
     const { leader, term, missing, end } = view
@@ -50,5 +43,6 @@ function statusOf(summary: LogSummary, views: readonly (PartitionView | undefine
     const copies = view.copies.map(({ replica, end }) => ({ peer: peerOf(replica), end }))
     return { partition, leader: leader && peerOf(leader), term, voters, copies, end }
   })
-  return { ...summary, state, groups: [...(views[0]?.groups ?? [])].sort() }
+  const groups = [...(views[0]?.groups ?? [])].sort()
+  return { ...logs.entries.summaryOf(entry), state, groups, ...(entry.queue && { queue: entry.queue.name }) }
 }

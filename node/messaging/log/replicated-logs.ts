@@ -357,7 +357,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     )
     this.waits.isClosed = true
     this.#ticking?.cancel()
-    this.leaders.views.close()
+    this.leaders.close()
     this.registers.requests.close(closedError())
     this.calls.close()
     for (const { appender } of this.appenders.values()) appender.close(closedError())

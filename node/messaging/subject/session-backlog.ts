@@ -33,7 +33,6 @@ export class SessionBacklogs {
   readonly #clock: Clock
   #counts = new WeakMap<Row, SessionBacklog>()
   #log: TopicLog | undefined
-  readonly #sharedCount = singleFlight(this.#count.bind(this))
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -44,9 +43,7 @@ export class SessionBacklogs {
     return this.#counts.get(row)
   }
 
-  update(table: SessionTable, log: TopicLog): Promise<void> {
-    return this.#sharedCount(table, log)
-  }
+  readonly update = singleFlight(this.#count.bind(this))
 
   async #count(table: SessionTable, log: TopicLog): Promise<void> {
     if (log !== this.#log) this.#counts = new WeakMap()

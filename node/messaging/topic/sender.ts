@@ -248,8 +248,8 @@ export class Sender<T> {
 const prefixes = new WeakMap<Headers, Uint8Array>()
 
 /** Copies a record that cannot be queued yet, because its source may reuse the memory. */
-function copyOf({ value, key, headers }: RecordInput): RecordInput {
-  return { value: new Uint8Array(value), key, headers: headers && { ...headers } }
+export function copyOf({ value, key, headers }: RecordInput): RecordInput {
+  return { value: Buffer.from(value), key, headers: headers && { ...headers } }
 }
 
 class Single implements Sink {

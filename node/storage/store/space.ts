@@ -46,7 +46,6 @@ export class DiskSpace {
   readonly #listeners = new Set<() => void>()
   readonly #timer: Timer | undefined
   #writtenBytes = 0
-  readonly #sharedMeasure = singleFlight(this.#measure.bind(this))
   #overQuota: Timer | undefined
 
   constructor(options: SpaceOptions) {
@@ -65,9 +64,7 @@ export class DiskSpace {
     this.#listeners.add(act)
   }
 
-  measure(): Promise<void> {
-    return this.#sharedMeasure()
-  }
+  readonly measure = singleFlight(this.#measure.bind(this))
 
   /** Runs a write that can be repeated after `StorageFull`. Rejects with that error if the write may have no room. */
   write<T>(topic: TopicName, batches: readonly Batch[], bytes: number, write: () => Promise<T>): Promise<T> {

@@ -112,7 +112,7 @@ export class Reads {
     const ask = async () => {
       await topics.joined()
       while (!isOver && !waits.isClosed) {
-        told = await leaders.views.of(topic)
+        told = await leaders.fetch(topic)
         // Wait before asking again, because replicas that have just started need time to find each other.
         if (!isFinal(told)) await waits.until(() => isOver, told === undefined || hasAsked ? lookMs : limits.logKnownMs)
         if (isFinal(told)) return

@@ -70,7 +70,7 @@ export class Shedding {
 
   async #check(topic: TopicName, endBefore: number | undefined): Promise<void> {
     const logs = this.#logs
-    const view = await logs.leaders.views.of(topic)
+    const view = await logs.leaders.fetch(topic)
     if (view === undefined || logs.isClosed || !this.#isSpare(topic) || !this.#isPlaced(topic, view)) return
     const hasAll = (end: number) =>
       view.voters.every((voter) => view.copies.some((copy) => copy.replica === voter && copy.end >= end))

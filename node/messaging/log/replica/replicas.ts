@@ -93,7 +93,7 @@ export class Replicas {
 
   /** Resolves when the replica has every record that the leader has committed so far, or after a short timeout. */
   async #catchUpWithLeader(partition: Partition): Promise<void> {
-    const view = await this.#logs.leaders.views.of(partition.topic)
+    const view = await this.#logs.leaders.fetch(partition.topic)
     const isCaughtUp = () => view?.leader !== undefined && partition.stored.chain.committedEnd >= view.end
     await this.#options.waits.until(isCaughtUp, fetchMs)
   }

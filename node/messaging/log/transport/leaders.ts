@@ -1,5 +1,6 @@
 /** Finds the leader of a partition, whether or not this peer has a replica of the partition. */
 
+import { waitAtMost } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Presence } from '../../../network/presence/presence.ts'
@@ -7,19 +8,18 @@ import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import { isSameSet } from '../placement/placements.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
-import { type PartitionView, Views } from './views.ts'
+import type { PartitionView } from './views.ts'
 
 export class Leaders {
   readonly #logs: ReplicatedLogs
   readonly #presence: Presence
   /** For each partition without a local replica, the last state that another peer reported. */
   readonly remoteViews = new Map<TopicName, PartitionView>()
-  readonly views: Views
+  readonly #asked = new Map<TopicName, PromiseWithResolvers<PartitionView | undefined>>()
 
   constructor(logs: ReplicatedLogs, presence: Presence) {
     this.#logs = logs
     this.#presence = presence
-    this.views = new Views(logs.clock, (topic) => this.ask(topic))
   }
 
   leaderOf(topic: TopicName): ReplicaId | undefined {
@@ -31,7 +31,30 @@ export class Leaders {
     const partition = this.#logs.partition(topic)
     const here = partition && this.viewOf(partition)
     if (here !== undefined && (here.leader === undefined || here.leader === this.#logs.me)) return here
-    return (await this.views.of(topic)) ?? here ?? this.remoteViews.get(topic)
+    return (await this.fetch(topic)) ?? here ?? this.remoteViews.get(topic)
+  }
+
+  /**
+   * Asks other peers for the view of a partition. Resolves with undefined if no peer responds within
+   * `limits.logKnownMs`.
+   */
+  async fetch(topic: TopicName): Promise<PartitionView | undefined> {
+    const known = this.#asked.get(topic)
+    if (known !== undefined) return known.promise
+    const asked = Promise.withResolvers<PartitionView | undefined>()
+    this.#asked.set(topic, asked)
+    this.ask(topic)
+    // Repeat the request, because the first response may only identify the leader, or the link may not be open yet.
+    const asking = this.#logs.clock.every(limits.logTickMs, () => this.ask(topic))
+    const view = await waitAtMost(this.#logs.clock, limits.logKnownMs, asked.promise)
+    asked.resolve(view)
+    asking.cancel()
+    this.#asked.delete(topic)
+    return view
+  }
+
+  close(): void {
+    for (const { resolve } of this.#asked.values()) resolve(undefined)
   }
 
   missing(topic: TopicName): readonly PeerId[] {
@@ -88,7 +111,7 @@ export class Leaders {
     if (partition !== undefined) send(this.viewOf(partition))
     // The sender may still take this peer for the leader, and would then ask no other peer.
     else if (this.#logs.replicas.wasShed(topic)) {
-      const relaying = this.views.of(topic).then((view) => view?.leader !== undefined && send(view))
+      const relaying = this.fetch(topic).then((view) => view?.leader !== undefined && send(view))
       this.#logs.clock.tasks.run('name the leader', relaying)
     }
   }
@@ -102,7 +125,8 @@ export class Leaders {
   }
 
   onLeader(topic: TopicName, from: ReplicaId, view: PartitionView): void {
-    this.views.onView(topic, from, view)
+    // A follower that names a leader only tells us whom the next retry must ask.
+    if (view.leader === undefined || view.leader === from) this.#asked.get(topic)?.resolve(view)
     if (this.#logs.partition(topic) !== undefined) return
     const known = this.remoteViews.get(topic)
     this.remoteViews.set(topic, view)

@@ -8,6 +8,7 @@ import { type RecordInput, recordSize } from '../../../../base/wire/body.ts'
 import type { Appender } from '../../../log/access/appender.ts'
 import type { LogContext } from '../../../log/context.ts'
 import type { RecordWriter, Sink } from '../../../topic/publisher.ts'
+import { copyOf } from '../../../topic/sender.ts'
 import { tooLong } from '../../intake.ts'
 import type { QueueLog } from '../catalog.ts'
 
@@ -122,9 +123,4 @@ export class LogWriter implements RecordWriter {
     if (this.#waiting.length > 0) this.#pass()
     this.#change.wake()
   }
-}
-
-/** The caller may reuse its memory. */
-function copyOf({ value, key, headers }: RecordInput): RecordInput {
-  return { value: Buffer.from(value), key, headers: headers && { ...headers } }
 }
