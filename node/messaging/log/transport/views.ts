@@ -1,4 +1,4 @@
-/** The state of a partition as its leader reports it, so that a peer can show a log's status without storing the log. */
+/** The state of a partition as its leader reports it. */
 
 import type { ReplicaId } from '../consensus/replica-id.ts'
 
