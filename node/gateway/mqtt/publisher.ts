@@ -112,8 +112,8 @@ export class Publisher implements SendOutcomes {
     received.state = 'sending'
     if (state === 'new' || dedupId === undefined) return this.#send(packet, bytes, name, { dedupId })
     return this.#link.reading
-      .isLogged(dedupId)
-      .then((isLogged) => this.#send(packet, bytes, name, { dedupId, retry: isLogged ? 'logged' : 'unknown' }))
+      .originalOf(dedupId)
+      .then((original) => this.#send(packet, bytes, name, { dedupId, retry: { original } }))
   }
 
   /** The client may reuse the id after `PUBCOMP`, so the next owner of the session must know that the id is free. */

@@ -16,7 +16,7 @@ export interface SubjectAddress {
    * Set if the message may have been published before with the same deduplication id. With `logged`, subscribers are
    * known to get the first attempt, so only the bound queues and the retained value get this attempt.
    */
-  readonly retry?: 'unknown' | 'logged' | undefined
+  readonly retry?: { readonly original: string | undefined } | 'logged' | undefined
 }
 
 export interface SubjectFilter {

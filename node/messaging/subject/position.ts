@@ -22,6 +22,11 @@ export function seqOf(place: number): number {
   return Math.floor(place / placesPerBatch)
 }
 
+export function placeIn(id: string): [feed: FeedId, place: number] {
+  const [feed, place] = id.split('/')
+  return [feed as FeedId, Number(place)]
+}
+
 export function hasPassed(position: Position | undefined, feed: FeedId, place: number): boolean {
   return place < (position?.[feed] ?? 0)
 }

@@ -64,7 +64,7 @@ export class Reader {
 export class Readers {
   readonly log: TopicLog
   readonly follower: LogFollower
-  readonly retries = new Retries()
+  readonly retries: Retries
   readonly clock: Clock
   readonly #live = new Reader()
   readonly #all = new Set<Subscriber>()
@@ -79,6 +79,7 @@ export class Readers {
   constructor(log: TopicLog, clock: Clock, onLive: (slice: Slice) => void) {
     this.log = log
     this.clock = clock
+    this.retries = new Retries(log)
     this.#passed = { ...endOf(log) }
     this.follower = new LogFollower(log, clock, log.endOffset, (slice) => {
       const { head, records, to } = slice

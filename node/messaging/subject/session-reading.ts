@@ -1,14 +1,14 @@
 /** The part of a session that receives messages: its filters, its progress, and the messages that the client holds. */
+
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
-import type { FeedId } from '../../base/types.ts'
 import type { SubjectFilter } from './address.ts'
 import { damagedError } from './barrier.ts'
 import { filterOf } from './bindings.ts'
 import { Pace, readSlice } from './follower.ts'
 import { messageAt, retainedIdPrefix, type SubjectMessage } from './message.ts'
-import { merged, offsetOf, offsetOfPlace, type Position, seqOf } from './position.ts'
+import { merged, offsetOf, offsetOfPlace, type Position, placeIn, placeOf, seqOf } from './position.ts'
 import type { Readers } from './readers.ts'
 import type { RetainedValues } from './retained.ts'
 import type { StoredSession } from './session-table.ts'
@@ -36,7 +36,7 @@ export class SessionReading {
   readonly #mayRead: ReadingParts['mayRead']
   /** The client's own messages whose outcome is unknown, oldest first, each with a position before the message. */
   #pending: Map<string, Position> | undefined
-  #logged: Promise<Set<string>> | undefined
+  #logged: Promise<Map<string, string>> | undefined
   #filtersBytes = 0
 
   constructor({ space, readers, sink, mayRead, resumed, retained }: ReadingParts) {
@@ -123,10 +123,10 @@ export class SessionReading {
     this.#pending?.delete(id)
   }
 
-  /** Whether a message that the previous owner of the session began to publish has reached the log. */
-  async isLogged(id: string): Promise<boolean> {
+  /** Returns the id in this peer's log of a message that the previous owner of the session began to publish. */
+  async originalOf(id: string): Promise<string | undefined> {
     this.#logged ??= this.#findLogged()
-    return (await this.#logged).has(id)
+    return (await this.#logged).get(id)
   }
 
   stored(): Partial<StoredSession> {
@@ -157,9 +157,9 @@ export class SessionReading {
     return seqOf(place) > (log.feeds.get(feed)?.last ?? 0) || (offsetOfPlace(log, feed, place) ?? -1) >= follower.offset
   }
 
-  async #findLogged(): Promise<Set<string>> {
+  async #findLogged(): Promise<Map<string, string>> {
     const { log } = this.#readers
-    const found = new Set<string>()
+    const found = new Map<string, string>()
     const [from] = this.#pending?.values() ?? []
     const end = log.endOffset
     const pace = new Pace(this.#space.parts.clock)
@@ -169,18 +169,14 @@ export class SessionReading {
       const { slice } = step
       for (let at = slice?.from ?? 0; slice !== undefined && at < slice.to; at++) {
         const id = slice.records.headers(at, sendHeaders.dedup)[sendHeaders.dedup]
-        if (id !== undefined && this.#pending?.has(id)) found.add(id)
+        if (id !== undefined && this.#pending?.has(id) && !found.has(id))
+          found.set(id, `${slice.head.feed}/${placeOf(slice.head.fields.seq, at)}`)
       }
       offset = step.next
       await pace.after(slice)
     }
     return found
   }
-}
-
-function placeIn(id: string): [feed: FeedId, place: number] {
-  const [feed, place] = id.split('/')
-  return [feed as FeedId, Number(place)]
 }
 
 function bytesOf({ filter, selector, notFrom }: SubjectFilter): number {

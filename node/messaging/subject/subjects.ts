@@ -72,7 +72,7 @@ export class Subjects {
     const headers: Record<string, string> = { ...given }
     if (qos !== 1) headers[subjectHeaders.qos] = String(qos)
     if (origin !== undefined) headers[subjectHeaders.origin] = origin
-    if (retry !== undefined) headers[subjectHeaders.retry] = ''
+    if (retry !== undefined) headers[subjectHeaders.retry] = (retry !== 'logged' && retry.original) || ''
     if (retain) headers[subjectHeaders.retain] = this.#stampFor(space, name)
     const queues = this.bindings.match(namespace, name, { headers, work }, mayRead)
     const queued = queues.size === 0 ? given : { ...headers, [subjectHeaders.name]: name }

@@ -84,7 +84,9 @@ export class Subscriber {
     const id = headers[sendHeaders.dedup]
     if (id === undefined) return true
     if (this.#retries.hasBefore(id, offset)) return false
-    if (subjectHeaders.retry in headers) this.#retries.add(id, offset)
+    const original = headers[subjectHeaders.retry]
+    if (original && this.#retries.isPassed(original, offset, this.progress?.sent)) return false
+    if (original !== undefined) this.#retries.add(id, offset)
     this.seen ??= { ids: [], retries: [] }
     const { ids, retries } = this.seen
     if (ids.includes(id) || retries.includes(id)) return false

@@ -1,8 +1,10 @@
 /** What a session keeps when its connection ends at an awkward moment. */
+
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { anybody } from '../../../node/broker/permissions.ts'
 import { Session } from '../../../node/messaging/subject/session.ts'
+import { Publishers } from '../../../node/messaging/topic/publishers.ts'
 import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -34,6 +36,39 @@ test(
     await second.publish('end', 'mark')
     assert.equal(await receiver.take(1), ['a on'])
     assert.equal(await receiver.take(2), ['r on', 'end mark'])
+  },
+  slow,
+)
+
+test(
+  'a repeated QoS 2 message waits for its copies even if its peer has the first attempt, and arrives once',
+  async ({ use }) => {
+    const { connect } = await clusterOf(use, 2)
+    const [first, other, receiver] = [await connect(0, durable('p')), await connect(0, durable('o')), await connect(1)]
+    await receiver.subscribe('t')
+    const { onConfirmed } = Publishers.prototype
+    const restore = () => Object.assign(Publishers.prototype, { onConfirmed })
+    const withheld = []
+    use(() => void restore())
+    Publishers.prototype.onConfirmed = function (peer, topic, ...rest) {
+      const pass = () => onConfirmed.call(this, peer, topic, ...rest)
+      if (topic.startsWith('$subjects.')) withheld.push(pass)
+      else pass()
+    }
+    const packet = { cmd: 'publish', topic: 't', payload: 'one', qos: 2, messageId: 1 }
+    first.send(packet)
+    assert.equal(await receiver.take(1), ['t one'])
+    // These messages make the subscriber forget the id of the first attempt.
+    for (let id = 1; id <= limits.subjectDedupIdsMax; id++) other.send({ ...packet, payload: 'x', messageId: id })
+    await receiver.take(limits.subjectDedupIdsMax)
+    const second = await connect(0, durable('p'))
+    second.send({ ...packet, dup: true })
+    second.send({ cmd: 'publish', topic: 't', payload: 'mark', qos: 1, messageId: 2 })
+    const confirming = second.next('pubrec')
+    assert.equal(await Promise.race([confirming, receiver.take(1)]), ['t mark'])
+    restore()
+    for (const pass of withheld) pass()
+    await confirming
   },
   slow,
 )
