@@ -51,6 +51,8 @@ export class ConnectionEnd extends AbstractMultiaddrConnection {
   }
 
   sendData(data: Uint8ArrayList): { sentBytes: number; canSendMore: boolean } {
+    // A crash stops the timers of a process, but not the promises that it awaits.
+    if (this.#here.dead) return { sentBytes: data.length, canSendMore: false }
     const bytes = data.slice()
     this.#network.onSend?.(this.from, this.to, bytes)
     const { bytesPerSecond } = this.#network.qualityOf(this.from, this.to)

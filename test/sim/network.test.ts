@@ -10,19 +10,17 @@ const log = Object.assign(() => undefined, { error() {}, trace() {}, enabled: fa
 const components = { logger: { forComponent: () => log as never } }
 
 /** A connection from `a` to `b`, and the bytes that arrive. */
-async function connect(world: World): Promise<{ connection: MultiaddrConnection; got: number[] }> {
+async function connect(world: World) {
   const got: number[] = []
-  const [a, b] = ['a', 'b'].map((name) => {
-    const host = { name, paused: false, dead: false }
-    return world.network.transport(host)(components)
-  }) as [ReturnType<ReturnType<World['network']['transport']>>, ReturnType<ReturnType<World['network']['transport']>>]
+  const hosts = ['a', 'b'].map((name) => ({ name, paused: false, dead: false }))
+  const [a, b] = hosts.map((host) => world.network.transport(host)(components))
   const upgradeInbound = async (connection: MultiaddrConnection) => {
     connection.addEventListener('message', ({ data }) => got.push(...data.subarray()))
   }
   await b.createListener({ upgrader: { upgradeInbound } as never }).listen(multiaddr('/memory/b'))
   const upgrader = { upgradeOutbound: async (connection: MultiaddrConnection) => connection }
   const connection = await a.dial(multiaddr('/memory/b'), { upgrader } as never)
-  return { connection: connection as unknown as MultiaddrConnection, got }
+  return { connection: connection as unknown as MultiaddrConnection, got, hosts }
 }
 
 test('what is sent arrives once and in order, whatever cuts and delays come between', async () => {
@@ -45,6 +43,18 @@ test('what is sent arrives once and in order, whatever cuts and delays come betw
       assert.equal(got, sent)
     })
   }
+})
+
+test('a host that has lost power sends nothing more', async () => {
+  const world = new World({ seed: 1 })
+  await world.run(async () => {
+    const { connection, got, hosts } = await connect(world)
+    connection.send(Uint8Array.of(1))
+    world.network.crash(hosts[0], 'power')
+    connection.send(Uint8Array.of(2))
+    await world.sleep(10_000)
+    assert.equal(got, [1])
+  })
 })
 
 test('a cut that lasts too long ends the connection instead', async () => {
