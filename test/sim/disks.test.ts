@@ -1,7 +1,9 @@
 /** The record of real copies, the fault atlas, and the excuses that depend on them. */
+
 import * as assert from 'uvu/assert'
 import { confirmationOf, earlyConfirmations, excuseOfLoss } from '../../sim/check/durability.ts'
 import { Ordered } from '../../sim/check/ordered.ts'
+import { verdictOf } from '../../sim/check/server-disks.ts'
 import { troubleOf } from '../../sim/check/trouble.ts'
 import { markOf, never, type StoredBatch } from '../../sim/disks/history.ts'
 import { StoredPartition } from '../../sim/disks/partitions.ts'
@@ -35,6 +37,21 @@ test('a loss is excused only if the promised copies existed, and all were destro
   assert.equal(judge(5, ['a']), [0, undefined])
   assert.equal(judge(5, ['a', 'b']), [0, 'every copy was destroyed'])
   assert.equal(judge(11, ['a', 'b']), [1, undefined])
+})
+
+test('one disk is excused while the other server is down, but not while it runs, or with neverAlone', () => {
+  const judge = (what: string, neverAlone: boolean) => {
+    const { history, evidence } = new Made()
+    Object.assign(evidence.plan, { peers: [{ name: 'a' }, { name: 'b' }], mixed: { neverAlone } })
+    history.names.set('A', 'a').set('B', 'b')
+    history.disks.mark('m', { ...batchOn({ a: 1_000 }), author: 'A' })
+    history.reported.push({ peer: 'a', at: 1, event: { type: 'friend-joined', peer: 'B' } })
+    history.peerNotes.push({ peer: 'b', at: 900, what })
+    return verdictOf(evidence, { mark: 'm', at: 1_000, confirmedAt: 1_010 })
+  }
+  assert.is(judge('killed', false), 'the sender was cut off from disks')
+  assert.is(judge('started', false), 'early')
+  assert.is(judge('killed', true), 'early')
 })
 
 test('a partition is lost when half of its voters are damaged at once, and not after a repair', () => {
