@@ -41,9 +41,12 @@ function judge(evidence: Recorded, sender: PeerPlan, confirmation: Confirmation)
   if (isPromised && onDisks >= usual) return 'kept'
   if (isStranger(evidence, sender, confirmation)) return 'the sender had never met its cluster'
   // A friend that has stopped is still listed while the sender redials it.
-  const isRunning = (name: string) =>
-    history.peerNotes.findLast((note) => note.peer === name && note.at <= confirmedAt && note.what !== 'lost')?.what ===
-    'started'
+  const isRunning = (name: string) => {
+    const last = history.peerNotes.findLast(
+      (note) => note.peer === name && note.at <= confirmedAt && note.what !== 'lost',
+    )
+    return last?.what === 'started' && last.at <= at - lagMs
+  }
   const isCutOff =
     fewestFriends(evidence, sender.name, others.filter(isRunning), { from: at - lagMs, to: confirmedAt }) <= copies &&
     (plan.mixed === undefined || troubleOf(evidence, [sender.name, ...others], at, confirmedAt) !== undefined)
