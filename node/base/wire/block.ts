@@ -74,7 +74,7 @@ export interface BlockHeader {
 }
 
 export interface EntryHeader {
-  /** The partition's writer epoch when the producer registered. See `log/sharing/writers.ts`. */
+  /** The partition's writer epoch when the producer registered. See `log-sharing/writers.ts`. */
   readonly writerEpoch: number
   /** For a deduplicated producer: the entry's highest sequence id, and that of the entry that it sent before, or -1. */
   readonly sequence: bigint
