@@ -128,9 +128,10 @@ export function addUp(program: Command): void {
     .addOption(
       new Option(
         '--production',
-        'turn on --never-alone and --never-drop, expect three peers unless --expect-peers says otherwise, and refuse to start without a cluster secret or a data directory',
+        'turn on --never-alone and --never-drop, expect three peers unless --expect-peers says otherwise, and refuse to start without a cluster secret or a data directory. Changes of queues, bindings and users then need a majority, which the cluster keeps as a setting',
       ).conflicts('ephemeral'),
     )
+    .option('--no-production', 'let peers use and change queues, bindings and users without a majority again')
     .option(
       '--expect-peers <n>',
       'the number of peers that a new cluster starts with. The first log is created only after this many peers have found each other (default: 1)',

@@ -93,7 +93,7 @@ export class Application {
   async #ackOf({ topic, receipt }: { topic: string; receipt: string }): Promise<TransactionWork['acks'][number]> {
     const { queues } = this.#parts
     const name = parseTopic(topic)
-    if (!queues.rules.catalog.has(name)) await queues.rules.catalog.refresh()
+    if (!queues.rules.catalog.has(name)) await this.#parts.view.lookUp()
     const queue = queues.rules.catalog.has(name) ? await queues.openWithCurrentSettings(name) : undefined
     const latest = await queue?.latestDelivery(receipt)
     return {

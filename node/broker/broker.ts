@@ -33,6 +33,7 @@ import type { Engines } from '../messaging/queue/engines.ts'
 import type { Intake } from '../messaging/queue/intake.ts'
 import type { Policy } from '../messaging/queue/policies.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
+import { Rerouting } from '../messaging/routing/rerouting.ts'
 import type { Publication } from '../messaging/subject/parts.ts'
 import type { Connections } from './connections.ts'
 import type { DefinitionParts } from './definitions/kind.ts'
@@ -65,6 +66,7 @@ export class Broker {
   /** Direct access to the queue catalog for the SQS gateway, which uses stored names and no scopes. */
   readonly catalog: Catalog
   readonly engines: Engines
+  readonly view: BrokerParts['view']
   readonly secondDisk: BrokerParts['secondDisk']
   readonly pressure: BrokerParts['pressure']
   /** Stores the protocol-specific settings of queues, and shares them with all peers. */
@@ -81,6 +83,7 @@ export class Broker {
   /** One function for each served protocol, which describes it for `status()`. See `gateway/served.ts`. */
   readonly serving: Set<() => ServedProtocol> = new Set()
   readonly #parts: DefinitionParts
+  readonly #rerouting: Rerouting
   readonly #shared: SharedCatalogState = { declaring: new Map(), making: new Set(), owners: new WeakMap() }
   /** Called before the peer stops taking messages, so that clients move to another peer instead of being refused. */
   readonly dismissals = new Set<() => void>()
@@ -89,6 +92,7 @@ export class Broker {
     parts.subjects.onClose(() => this.dismissClients())
     this.clock = parts.clock
     this.unmet = parts.unmet
+    this.view = parts.view
     this.intake = parts.queues.rules.intake
     this.catalog = parts.queues.rules.catalog
     this.secondDisk = parts.secondDisk
@@ -103,6 +107,7 @@ export class Broker {
     this.parameters = parts.parameters
     this.endpoints = parts.endpoints
     this.#parts = parts
+    this.#rerouting = new Rerouting(parts.view)
   }
 
   /** Returns when the most recently started peer of the cluster started, in ms since the epoch. */
@@ -202,14 +207,22 @@ export class Broker {
     body: Uint8Array,
     { isExempt = false } = {},
   ): Promise<void> {
+    const { heldSends } = this.#parts
+    const publish = () => this.#publishToSubject(namespace, { ...publication, isExempt }, body)
+    if (isExempt || heldSends.isFetching || !heldSends.mustHold({})) return publish()
+    return heldSends.hold(body.length, { confirm: 'auto', timeoutMs: undefined }, publish)
+  }
+
+  async #publishToSubject(
+    namespace: string,
+    publication: Publication & { isExempt: boolean },
+    body: Uint8Array,
+  ): Promise<void> {
     const failures: boolean[] = []
     const onFailed = (_: number, isFull = false) => void failures.push(isFull)
     const outcomes = { isConfirmed: true, onRouted: () => 0, onStored() {}, onFailed }
-    const producer = this.enter(anybody, namespace).producer({ outcomes, hold() {} })
-    await producer.send(
-      { exchange: undefined, routes: [], rank: 0, expiresMs: undefined, isExempt, ...publication },
-      body,
-    )
+    const producer = this.enter(anybody, namespace).producer({ outcomes, hold() {}, rerouting: this.#rerouting })
+    await producer.send({ exchange: undefined, routes: [], rank: 0, expiresMs: undefined, ...publication }, body)
     await producer.stored()
     if (failures.length === 0) return
     const { refusal } = this.#parts.joining
@@ -269,7 +282,7 @@ export class Broker {
 
   /** Lists the policies of all namespaces. Gateways must offer this method and `setPolicy` only to administrators. */
   async policies(): Promise<Policy[]> {
-    await this.#parts.queues.rules.catalog.refresh()
+    await this.view.refresh()
     return this.#parts.policies.list()
   }
 

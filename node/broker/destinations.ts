@@ -44,6 +44,12 @@ export interface Destination {
   readonly isScheduled?: boolean
   /** The statistics of the exchange. */
   readonly flow?: Flow | undefined
+  /** The value of `View.changes` when the message was routed. Undefined if no binding can add a destination. */
+  readonly changes?: number | undefined
+  /** For an exchange: the destinations of this and all earlier routings. */
+  readonly reached?: Route['reached']
+  /** For a subject: the topics of all earlier routings. */
+  readonly before?: ReadonlySet<TopicName>
 }
 
 export class Destinations {
@@ -66,9 +72,25 @@ export class Destinations {
     const direct = this.#now(envelope, delayMs)
     // A durable queue can delay a message by itself, unless the time to live must begin at the end of the delay.
     const isOnlyDelayed = repeat === 0 && (cron ?? id ?? subject ?? expiresMs ?? direct.sendToOthers) === undefined
-    if (isOnlyDelayed || !direct.isFound) return { ...direct, isScheduled: true }
+    if (isOnlyDelayed || !direct.isFound) return { ...direct, isScheduled: true, changes: undefined }
     const target = this.#scheduled(envelope, schedule, occurrence)
-    return { ...direct, headers: target.headers ?? {}, targets: [target], sendToOthers: undefined, isScheduled: true }
+    return {
+      ...direct,
+      headers: target.headers ?? {},
+      targets: [target],
+      sendToOthers: undefined,
+      isScheduled: true,
+      changes: undefined,
+    }
+  }
+
+  /** Routes a message again, and returns only the destinations that it has not reached. Throws `BrokerError`. */
+  again(earlier: Destination): Destination {
+    const destination = this.#now(earlier.envelope, undefined, earlier.reached)
+    if (earlier.envelope.subject === undefined) return destination
+    const before = new Set([...(earlier.before ?? []), ...earlier.targets.map(({ name }) => name)])
+    const targets = destination.targets.filter(({ name }) => !before.has(name))
+    return { ...destination, targets, before, guarded: this.#guardedOf(earlier.envelope, targets) }
   }
 
   #scheduled(
@@ -95,22 +117,22 @@ export class Destinations {
     return account && new Guard(account, namespace).maySend(envelope) ? user.name : undefined
   }
 
-  /** Like `of`, but first fetches the latest registry. Rejects with `BrokerError` if the exchange does not exist. */
-  async lookUp(envelope: Envelope): Promise<Destination> {
-    const { queues, subjects } = this.#parts
-    await (envelope.subject === undefined ? queues.rules.catalog.refresh() : subjects.whenReady())
-    await queues.rules.catalog.loading
-    return this.require(envelope)
+  /** Fetches the latest registry for a message whose destination was not found. */
+  async lookUp(envelope: Envelope): Promise<void> {
+    const { view, subjects } = this.#parts
+    await (envelope.subject === undefined ? view.lookUp() : subjects.whenReady())
+    await view.loading
   }
 
+  /** Like `of`, but throws `BrokerError` if the exchange does not exist. */
   require(envelope: Envelope): Destination {
     const destination = this.of(envelope)
     if (destination.isFound || envelope.exchange === undefined || envelope.subject !== undefined) return destination
     throw this.#guard.refusal('not-found', 'exchange', envelope.exchange)
   }
 
-  #now(envelope: Envelope, delayMs: number | undefined): Destination {
-    const { routing, subjects } = this.#parts
+  #now(envelope: Envelope, delayMs: number | undefined, earlier?: Route['reached']): Destination {
+    const { routing, subjects, view } = this.#parts
     const { namespace } = this.#guard
     const { routes, rank, subject, dedupId } = envelope
     const exchange = subject === undefined ? this.#exchangeOf(envelope) : undefined
@@ -143,10 +165,12 @@ export class Destinations {
         guarded: this.#guardedOf(envelope, targets),
         sendToOthers: undefined,
         isFound: !subjects.whenReady(),
+        changes: view.changes,
       }
     }
     const pauseMs = exchange === undefined ? 0 : exchangeDelayMsOf(envelope.headers)
-    const { queues, sendToOthers, delayed } = routing.route({ exchange, namespace, routes, work }, headers, pauseMs > 0)
+    const address = { exchange, namespace, routes, work }
+    const { queues, sendToOthers, delayed, reached } = routing.route({ ...address, earlier }, headers, pauseMs > 0)
     const targets =
       queues.size === 0 ? [] : this.#targetsOf(queues, isPlain ? envelope : { ...envelope, headers }, delayMs)
     const isFound =
@@ -162,16 +186,16 @@ export class Destinations {
       sendToOthers,
       isFound,
       flow,
+      reached,
+      changes: reached && view.changes,
     }
     if (!delayed?.length) return destination
     const occurrence = { at: Math.ceil(this.#parts.clock.now() + pauseMs), number: 0, left: 0 }
     for (const name of delayed)
       targets.push(this.#scheduled({ ...envelope, exchange: routing.nameOf(name) }, { delayMs: pauseMs }, occurrence))
     // No schema may refuse the message later, so it must fit the queues that it would reach now.
-    const reached = Array.from(routing.route({ exchange, namespace, routes, work }, headers).queues, (name) => ({
-      name,
-    }))
-    return { ...destination, guarded: this.#guardedOf(envelope, reached), isScheduled: true }
+    const later = Array.from(routing.route(address, headers).queues, (name) => ({ name }))
+    return { ...destination, guarded: this.#guardedOf(envelope, later), isScheduled: true }
   }
 
   #flowOf(exchange: TopicName | undefined): Flow {

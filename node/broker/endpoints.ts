@@ -17,6 +17,7 @@ const stored = z.object({
 })
 
 export const endpointKind: EntryKind = {
+  needsNoMajority: true,
   prefix,
   isRemoval: (value) => value === '',
   isTemporary: () => true,

@@ -42,7 +42,7 @@ export class Exchanges {
   }
 
   async find(name: string): Promise<ExchangeDescription | undefined> {
-    if (this.known(name) === undefined) await this.#parts.queues.rules.catalog.refresh()
+    if (this.known(name) === undefined) await this.#parts.view.lookUp()
     return this.known(name)
   }
 
@@ -93,7 +93,7 @@ export class Exchanges {
 
   /** Returns the bindings of one exchange, with the stored names of their destinations. */
   async bindingsFrom(name: string): Promise<Binding[]> {
-    await this.#parts.queues.rules.catalog.loading
+    await this.#parts.view.loading
     return this.#parts.routing.bindingsFrom(this.#guard.storedName('exchange', name))
   }
 
@@ -102,6 +102,7 @@ export class Exchanges {
     const { routing } = this.#parts
     const stored = this.#guard.storedName('exchange', name)
     this.#guard.require('configure', 'exchange', name)
+    await this.#parts.view.current()
     if ((await this.find(name)) === undefined) return
     if (ifUnused && routing.isBound(stored)) throw this.#guard.refusal('in-use', 'exchange', name)
     await routing.delete(stored)

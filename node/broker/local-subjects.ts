@@ -97,7 +97,7 @@ export class LocalSubjects implements SubjectBackend {
   async change(change: 'bind' | 'unbind', { queue, filter, where }: SubjectBinding): Promise<void> {
     const { subjects, queues } = this.#parts
     const stored = this.#scope.subjects.storedNameOf(queue)
-    await queues.rules.catalog.refresh()
+    await this.#parts.view.lookUp()
     if (change === 'bind' && !queues.rules.catalog.has(stored)) {
       // `peer.queues()` lists stored names. Binding such a name would create a second queue that nobody reads.
       if (nameOf(queue as TopicName) !== queue && queues.rules.catalog.has(queue as TopicName))
@@ -108,7 +108,7 @@ export class LocalSubjects implements SubjectBackend {
   }
 
   async bindings(): Promise<SubjectBinding[]> {
-    await this.#parts.queues.rules.catalog.refresh()
+    await this.#parts.view.refresh()
     const all = this.#parts.subjects.bindings
       .list()
       .filter(({ namespace }) => namespace === this.#scope.namespace)

@@ -10,6 +10,7 @@ import { checkNamespace, checkObject, checkOptions } from '../base/validate.ts'
 import { defaultNamespace, namespaceOf } from '../base/wire/namespace.ts'
 import { type EntryKind, invalidName } from '../cluster/registry/kind.ts'
 import type { Registry, RegistrySync } from '../cluster/registry/registry.ts'
+import type { View } from '../cluster/registry/view.ts'
 import type { Subjects } from '../messaging/subject/subjects.ts'
 import { type Content, type ContentParts, contentsOf } from './namespace-contents.ts'
 import { quotaChange, quotaOf, quotaOptions } from './quotas.ts'
@@ -29,6 +30,7 @@ const namespaceChange = quotaChange.extend({
 const deleteOptions = z.strictObject({ force: z.boolean().default(false).describe('takes true or false') })
 
 export interface NamespaceParts extends ContentParts, Pick<RegistrySync, 'tell'> {
+  view: View
   readonly entries: Registry
   readonly subjects: Subjects
 }
@@ -59,6 +61,7 @@ export class MeshNamespaces implements Namespaces {
     checkNamespace(name)
     checkObject('quota', quota)
     const limits = checkOptions(quotaOptions, quota)
+    await this.#parts.view.current()
     const all = await this.#all()
     // Write the entry even if it exists, so that this creation is newer than any deletion that has not reached us yet.
     await this.#put(name, '{}')
@@ -69,6 +72,7 @@ export class MeshNamespaces implements Namespaces {
   async configure(name: string, change: z.input<typeof namespaceChange>): Promise<NamespaceSummary> {
     checkObject('change', change)
     const { queueEngine, ...limits } = checkOptions(namespaceChange, change)
+    await this.#parts.view.current()
     const contents = await this.#find(name)
     if (queueEngine !== undefined) await this.#parts.queues.engines.setDefault(name, queueEngine ?? undefined)
     await this.#changeQuota(name, limits)
@@ -85,6 +89,7 @@ export class MeshNamespaces implements Namespaces {
 
   /** Deletes the contents and the settings of a namespace. Without `force`, rejects if there are contents. */
   async clear(name: string, force = true): Promise<void> {
+    await this.#parts.view.current()
     const contents = await this.#find(name)
     const deleteSubjects = await this.#parts.subjects.contentsOf(name)
     if ((contents.length > 0 || deleteSubjects !== undefined) && !force)
@@ -100,8 +105,8 @@ export class MeshNamespaces implements Namespaces {
 
   /** Returns the contents of each namespace. The map is sorted by the name of the namespace. */
   async #all(): Promise<Map<string, Content[]>> {
-    const { entries, users, queues } = this.#parts
-    await queues.rules.catalog.refresh()
+    const { entries, users, view } = this.#parts
+    await view.refresh()
     const limited = Object.keys(await users.quotas())
     const used = Map.groupBy(await contentsOf(this.#parts), ({ namespace }) => namespace)
     const created = [...entries.names(namespaceEntries)].flatMap((name) => namesIn(name.slice(namespaceEntries.length)))

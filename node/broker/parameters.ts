@@ -9,6 +9,7 @@ import { NamePattern } from '../base/wire/name-pattern.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
 import { type EntryKind, parseValue } from '../cluster/registry/kind.ts'
 import type { Registry } from '../cluster/registry/registry.ts'
+import type { View } from '../cluster/registry/view.ts'
 import type { Accounts } from './accounts.ts'
 import { entryNameOf, namesIn } from './user-entries.ts'
 
@@ -43,14 +44,14 @@ export function isParameter(kind: ParameterKind, value: unknown): boolean {
 export class Parameters {
   readonly #registry: Registry
   readonly #accounts: Accounts
-  readonly #tell: (entry: Entry) => Promise<void>
+  readonly #view: View
   readonly #parsed = new WeakMap<Entry, unknown>()
   readonly #patterns = { write: new WeakMap<object, NamePattern>(), read: new WeakMap<object, NamePattern>() }
 
-  constructor(registry: Registry, accounts: Accounts, tell: (entry: Entry) => Promise<void>) {
+  constructor(registry: Registry, accounts: Accounts, view: View) {
     this.#registry = registry
     this.#accounts = accounts
-    this.#tell = tell
+    this.#view = view
   }
 
   get<Kind extends ParameterKind>(kind: Kind, ...names: string[]): Parameter<Kind> | undefined {
@@ -72,9 +73,10 @@ export class Parameters {
   /** Removes the parameter if `value` is undefined. Rejects with `RegistryFull`. */
   async set<Kind extends ParameterKind>(kind: Kind, names: string[], value?: Parameter<Kind>): Promise<void> {
     const name = entryNameOf(prefix, kind, ...names)
+    await this.#view.current()
     if (value === undefined && !this.#registry.get(name)?.value) return
     const [text, after] = [JSON.stringify(value) ?? '', this.#sinceOf(kind, names)]
-    await this.#tell(await this.#registry.put(name, text, after, { mayOverfill: value === undefined }))
+    await this.#view.write(await this.#registry.put(name, text, after, { mayOverfill: value === undefined }))
   }
 
   /** Whether the user may use a routing key. Without a topic permission for the exchange, every key is allowed. */

@@ -5,9 +5,11 @@ import type { Clock, Random } from '../base/ports.ts'
 import type { Joining } from '../cluster/members/joining.ts'
 import type { SecondDisk } from '../cluster/members/second-disk.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
+import type { View } from '../cluster/registry/view.ts'
 import type { Commits } from '../messaging/commit/commits.ts'
 import type { Groups } from '../messaging/group/groups.ts'
 import type { Logs } from '../messaging/log-api/logs.ts'
+import type { HeldSends } from '../messaging/queue/held-sends.ts'
 import type { Policies } from '../messaging/queue/policies.ts'
 import type { Queues } from '../messaging/queue/queues.ts'
 import type { TemporaryQueues } from '../messaging/queue/temporary/queues.ts'
@@ -27,6 +29,8 @@ import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
 
 export interface BrokerParts {
+  readonly view: View
+  readonly heldSends: HeldSends
   readonly pressure: Pressure
   readonly joining: Pick<Joining, 'refusal'>
   readonly secondDisk: Pick<SecondDisk, 'isMissing'>

@@ -80,7 +80,7 @@ export class QueueCatalog {
   /** Returns the sorted names of the durable queues in this namespace. */
   async names(): Promise<string[]> {
     const { catalog } = this.#parts.queues.rules
-    await catalog.refresh()
+    await this.#parts.view.refresh()
     return catalog
       .names()
       .filter((stored) => namespaceOf(stored) === this.#guard.namespace)
@@ -97,7 +97,7 @@ export class QueueCatalog {
     if (stored === undefined) return undefined
     const found = await this.#find(name, stored)
     if (found !== undefined) return found
-    await this.#parts.queues.rules.catalog.refresh()
+    await this.#parts.view.lookUp()
     return this.#find(name, stored)
   }
 
@@ -236,9 +236,10 @@ export class QueueCatalog {
   }
 
   async #declare(name: string, stored: TopicName, declaration: Declaration): Promise<Declared> {
-    const { clock, queues } = this.#parts
+    const { clock, queues, view } = this.#parts
     for (const end = clock.now() + limits.requestMs; clock.now() < end; ) {
-      const found = await this.find(name)
+      // A queue that only this peer knows must reach a majority before its declaration is confirmed.
+      const found = await (view.current()?.then(() => this.#find(name, stored)) ?? this.find(name))
       // Start again if a peer has begun to decide whether to delete the queue since we looked it up.
       if (queues.rules.usage.decided(stored) !== undefined) continue
       found?.touch()

@@ -144,13 +144,14 @@ export class Scheduler {
   }
 
   async #mark(id: string, value: string): Promise<void> {
-    const { registry, tell } = this.#options
+    const { registry, tell, parts } = this.#options
+    await parts.view.current()
     await tell(await registry.put(`${cancelledScheduleKind.prefix}${id}`, value))
   }
 
   async #consume(): Promise<void> {
     // Fetch the registry first, so that a peer that was down knows the cancellations.
-    await this.#options.parts.queues.rules.catalog.refresh()
+    await this.#options.parts.view.refresh()
     const options = { concurrency: limits.scheduleConcurrency }
     for await (const record of new Consumer<Uint8Array>(this.member(), codecOf('bytes'), options))
       this.#send(record)

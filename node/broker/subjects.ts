@@ -212,7 +212,7 @@ export class ScopeSubjects {
 
   async bindings(queue: string): Promise<Omit<StoredBinding, 'namespace'>[]> {
     const stored = this.storedNameOf(queue)
-    await this.#parts.queues.rules.catalog.refresh()
+    await this.#parts.view.refresh()
     const own = this.#parts.subjects.bindings.list().filter((binding) => binding.queue === stored)
     return own.map(({ queue: _, namespace: __, ...binding }) => binding)
   }

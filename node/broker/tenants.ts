@@ -52,7 +52,7 @@ export class MeshTenants implements Tenants {
     checkTenantName(name)
     checkObject('options', options)
     const { administrators, ...change } = checkOptions(tenantChange, options)
-    await this.#users.accounts.ready()
+    await this.#users.current()
     const known = this.#tenancy.records.get(name)
     await this.#users.putTenant(name, {
       administrators: [...new Set(administrators ?? known?.administrators)].sort(),
@@ -71,6 +71,7 @@ export class MeshTenants implements Tenants {
     checkObject('options', options)
     const { force } = checkOptions(deleteOptions, options)
     if (name === defaultTenant) throw optionError('name', `the default tenant ${defaultTenant} cannot be deleted`)
+    await this.#users.current()
     const { namespaces } = await this.get(name)
     if (namespaces.length > 0 && !force)
       throw optionError('force', `tenant ${name} has namespaces: set \`force\` to delete it with all their contents`)

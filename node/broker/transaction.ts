@@ -37,9 +37,12 @@ export async function commit(
   { sends, acks }: TransactionWork,
   more: readonly Write[] = [],
 ): Promise<void> {
+  const { view } = parts
+  const { isStrict } = view
+  // A commit is whole or absent, so a strict view takes the barrier first instead of routing again.
+  const hasBindings = sends.some(({ envelope }) => (envelope.exchange ?? envelope.subject) !== undefined)
+  await (hasBindings ? view.barrier() : view.fresh())
   const routed = await route(parts, guard, sends)
-  for (const { destination, envelope, body } of routed)
-    if (destination.guarded !== undefined) await parts.topics.gate.check(destination.guarded, body, envelope.headers)
   const writes = await admit(parts, routed)
   for (const { destination, onUnroutable } of routed)
     if (destination.targets.length === 0 && destination.sendToOthers === undefined) onUnroutable?.()
@@ -49,8 +52,30 @@ export async function commit(
     onUnroutable,
   } of routed)
     flow?.onPublished(targets.length + (sendToOthers ? 1 : 0), onUnroutable !== undefined)
-  // Temporary queues keep nothing across a crash, so they get their messages after the commit. A full or deleted
-  // temporary queue drops them.
+  await sendToTemporary(parts, routed)
+  if (!isStrict && hasBindings && view.isShared) await routeAgain(parts, guard, routed)
+}
+
+/** Adds the queues whose bindings have arrived while the commit was waiting for other peers. */
+async function routeAgain(parts: BrokerParts, guard: Guard, committed: readonly Routed[]): Promise<void> {
+  const { view } = parts
+  await view.check(0)
+  try {
+    const routed = committed
+      .filter(({ destination: { changes = view.changes } }) => changes !== view.changes)
+      .map((send) => ({ ...send, destination: new Destinations(parts, send.guard ?? guard).again(send.destination) }))
+    const writes = await admit(parts, routed)
+    if (writes.length > 0) await parts.commits.commit(writes, [])
+    await sendToTemporary(parts, routed)
+  } catch (error) {
+    parts.clock.tasks.report('route a commit again', error, brokerErrors)
+    const sentence = `the commit has happened, but a queue that was bound meanwhile did not take its messages: ${(error as Error).message}`
+    throw new GrapevineError('CommitUnknown', sentence, { id: '' }, error)
+  }
+}
+
+/** Temporary queues keep nothing across a crash, so they come after the commit. A full queue drops messages. */
+async function sendToTemporary(parts: BrokerParts, routed: readonly Routed[]): Promise<void> {
   const others = routed.flatMap(({ destination: { sendToOthers, headers, envelope }, body }) => {
     return sendToOthers?.(new Uint8Array(body), { headers, expiresMs: envelope.expiresMs }) ?? []
   })
@@ -61,7 +86,7 @@ export async function commit(
 type Routed = TransactionSend & { destination: Destination }
 
 async function route(parts: BrokerParts, guard: Guard, sends: readonly TransactionSend[]): Promise<Routed[]> {
-  await parts.queues.rules.catalog.loading
+  await parts.view.loading
   const usual = new Destinations(parts, guard)
   const routed: Routed[] = []
   let isFresh = false
@@ -72,8 +97,8 @@ async function route(parts: BrokerParts, guard: Guard, sends: readonly Transacti
     const last = routed.at(-1)?.destination
     let destination = last?.envelope === envelope && !last.isScheduled ? last : destinations.of(envelope)
     if (!destination.isFound) {
-      destination =
-        isFresh && envelope.subject === undefined ? destinations.require(envelope) : await destinations.lookUp(envelope)
+      if (!isFresh || envelope.subject !== undefined) await destinations.lookUp(envelope)
+      destination = destinations.require(envelope)
       isFresh ||= envelope.subject === undefined
     }
     routed.push({ ...send, destination })
@@ -91,9 +116,11 @@ function tooManyCopies(bytes: number): GrapevineError<'RecordTooLarge'> {
   return new GrapevineError('RecordTooLarge', sentence, { bytes, limitBytes: limits.commitCopiesBytesMax })
 }
 
-/** Applies the length limits of the queues to the whole transaction. Rejects with `QueueTooLong`. */
+/** Applies the schemas and length limits of the queues to the whole transaction. Rejects with `QueueTooLong`. */
 async function admit(parts: BrokerParts, routed: readonly Routed[]): Promise<Write[]> {
   const { intake, catalog } = parts.queues.rules
+  for (const { destination, envelope, body } of routed)
+    if (destination.guarded !== undefined) await parts.topics.gate.check(destination.guarded, body, envelope.headers)
   const writes: Write[] = []
   const ahead = new Map<TopicName, { count: number; bytes: number }>()
   for (const { destination, body, isForced } of routed)

@@ -7,6 +7,7 @@ import type { PasswordOptions, PeerId, Quota, Rights, UserOptions, UserSummary, 
 import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../base/validate.ts'
 import { NamePattern } from '../base/wire/name-pattern.ts'
 import type { RegistrySync, WriteOptions } from '../cluster/registry/registry.ts'
+import type { View } from '../cluster/registry/view.ts'
 import { type Account, Accounts, type AccountsOptions } from './accounts.ts'
 import { type Acl, aclEntryNameOf } from './acls.ts'
 import { type PasswordHash, PasswordHasher, type ScramHash, type ScramKeys, scramHashes } from './passwords.ts'
@@ -26,6 +27,7 @@ import {
 export interface MeshUsersOptions
   extends Pick<RegistrySync, 'tell'>,
     Pick<AccountsOptions, 'registry' | 'registryFetched'> {
+  view: Pick<View, 'current'>
   random: Random
   clock: Clock
   /** Lists the members of earlier releases, which ignore ACLs. */
@@ -87,7 +89,7 @@ export class MeshUsers implements Users {
 
   /** Creates the user without a password, unless it exists. */
   async ensure(name: string, isAdministrator: boolean): Promise<void> {
-    await this.#ready()
+    await this.current()
     const account = this.accounts.find(name)
     if (account === undefined) await this.#create(name, { isAdministrator }, undefined)
     else if (account.isAdministrator !== isAdministrator) await this.setAdministrator(name, isAdministrator)
@@ -133,7 +135,7 @@ export class MeshUsers implements Users {
   /** Sets or removes SCRAM keys, and leaves the password as it is. Creates the user if necessary. */
   async setScramKeys(name: string, keys: ReadonlyMap<ScramHash, ScramKeys | undefined>): Promise<void> {
     checkUserName(name)
-    await this.#ready()
+    await this.current()
     if (this.accounts.find(name) === undefined) await this.#add(name, { isAdministrator: false }, undefined)
     const after = this.accounts.changedAt(name)
     await Promise.all([...keys].map(([hash, its]) => this.#put(entryNameOf(scramEntries, name, hash), its, after)))
@@ -141,6 +143,7 @@ export class MeshUsers implements Users {
 
   /** Rejects with `InvalidOption` at the limit of ACLs, and for a denial that a member would ignore. */
   async addAcl(acl: Acl): Promise<void> {
+    await this.#options.view.current()
     const { acls } = this.accounts
     if (acls.count >= limits.kafkaAclsMax && !acls.has(acl))
       throw invalidOption('acl', `exceeds the limit of ${limits.kafkaAclsMax} ACLs: use prefixes, or delete some`)
@@ -157,6 +160,8 @@ export class MeshUsers implements Users {
   }
 
   async removeAcls(acls: readonly Acl[]): Promise<void> {
+    const waiting = acls.length > 0 ? this.#options.view.current() : undefined
+    if (waiting !== undefined) await waiting
     await Promise.all(acls.map((acl) => this.#put(aclEntryNameOf(acl), undefined, 0)))
   }
 
@@ -211,14 +216,14 @@ export class MeshUsers implements Users {
     checkNamespace(namespace)
     checkObject('quota', quota)
     const checked = checkOptions(quotaOptions, quota)
-    await this.#ready()
+    await this.current()
     const hasLimits = Object.values(checked).some((limit) => limit !== undefined)
     await this.#put(entryNameOf(quotaEntries, namespace), hasLimits ? checked : undefined, 0)
   }
 
   /** Changes some limits of a namespace. `MeshNamespaces` validates the change. */
   async changeQuota(namespace: string, change: z.output<typeof quotaChange>): Promise<void> {
-    await this.#ready()
+    await this.current()
     const quota = changedQuota(quotaOf(this.#options.registry, namespace), change)
     await this.#put(entryNameOf(quotaEntries, namespace), quota, 0, {})
   }
@@ -233,6 +238,12 @@ export class MeshUsers implements Users {
     return this.#hasher.scramKeysOf(password, hash)
   }
 
+  /** Call this before reading the entries on which a change depends. */
+  async current(): Promise<void> {
+    await this.#ready()
+    await this.#options.view.current()
+  }
+
   close(): void {
     this.#isClosed = true
   }
@@ -242,7 +253,7 @@ export class MeshUsers implements Users {
   }
 
   async #add(name: string, role: Role, password: PasswordRecord | undefined): Promise<void> {
-    await this.#ready()
+    await this.current()
     if (this.accounts.find(name) !== undefined)
       throw optionError('name', `the user ${JSON.stringify(name)} already exists`)
     await this.#create(name, role, password)
@@ -268,7 +279,7 @@ export class MeshUsers implements Users {
 
   async #find(name: string): Promise<Account> {
     checkUserName(name)
-    await this.#ready()
+    await this.current()
     const account = this.accounts.find(name)
     if (account === undefined) throw noUser(name)
     return account

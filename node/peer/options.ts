@@ -70,7 +70,8 @@ export interface PeerOptions {
   keep?: number
   /**
    * If true, turns on `neverAlone` and `neverDrop`, and makes 3 the default of `expectPeers`. The peer then needs
-   * `data` and a cluster secret. Default: false.
+   * `data` and a cluster secret. In the whole cluster, changes of queues, bindings and users then need a majority, and
+   * are in force on every peer. The cluster keeps that until a member with a disk starts with `false`.
    */
   production?: boolean
   /**
@@ -149,13 +150,22 @@ export interface CheckedOptions
     Required<
       Omit<
         PeerOptions,
-        'mesh' | 'open' | 'name' | 'zone' | 'neverAlone' | 'minFreeBytes' | 'maxMemoryBytes' | 'logEvents'
+        | 'mesh'
+        | 'open'
+        | 'name'
+        | 'zone'
+        | 'neverAlone'
+        | 'production'
+        | 'minFreeBytes'
+        | 'maxMemoryBytes'
+        | 'logEvents'
       >
     > {
   logEvents?: boolean | undefined
   minFreeBytes?: number | undefined
   maxMemoryBytes?: number | undefined
   neverAlone?: boolean | undefined
+  production?: boolean | undefined
   names: DnsName[]
   carry: TopicName[]
   name?: string | undefined
@@ -197,7 +207,7 @@ const shape = z.strictObject({
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   neverAlone: z.boolean().optional().describe('takes true or false'),
   strict: z.boolean().default(false).describe('takes true or false'),
-  production: flag(false),
+  production: z.boolean().optional().describe('takes true or false'),
   neverDrop: z.boolean().optional().describe('takes true or false'),
   minFreeBytes: z.int().min(0).optional().describe('takes a whole number of bytes'),
   maxMemoryBytes: z.int().min(1).optional().describe('takes a whole number of bytes above 0'),

@@ -234,7 +234,8 @@ class RunningPeer implements Peer {
       reachability: friends.reachability(),
       neverAlone: secondDisk.isOn,
       confirmedAlone: secondDisk.loneRecords,
-      production: this.#assembly.options.production,
+      production: this.#assembly.options.production === true,
+      strictMetadata: this.#running.view.isStrict,
       ...(placement.unsent.removed > 0 && { unsentRemoved: placement.unsent.removed }),
       ...(guests.length > 0 && { guests }),
       ...(ignoringAcls.length > 0 && { ignoringAcls }),
@@ -471,11 +472,11 @@ class RunningPeer implements Peer {
     checkNames('drain', options)
     const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
     this.#draining = true
-    const { groups, logs, patternGroups, topics, presence, claims, subjects, earlySends, broker } = this.#running
+    const { groups, logs, patternGroups, topics, presence, claims, subjects, heldSends, broker } = this.#running
     const late = Promise.withResolvers<void>()
     const timer = this.#assembly.ports.clock.after(timeoutMs, late.resolve)
-    if (earlySends.pending !== undefined) await Promise.race([earlySends.pending, late.promise])
-    earlySends.release()
+    if (heldSends.pending !== undefined) await Promise.race([heldSends.pending, late.promise])
+    heldSends.release()
     patternGroups.end()
     presence.announceLeaving({ isForGood: false })
     const onFailed = this.#assembly.ports.clock.tasks.reporting('hand over', operatingErrors)

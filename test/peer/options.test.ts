@@ -29,7 +29,6 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     keep: 3,
     expectPeers: 1,
     neverDrop: false,
-    production: false,
     temporary: false,
     strict: false,
     carry: [],

@@ -182,6 +182,8 @@ export const gatewayLimits = {
   clientConnectionsMax: client.connectionsMax,
   /** The timeout for a client's TLS handshake, for its login, and for sending it the reason why it is disconnected. */
   clientLoginMs: client.loginMs,
+  /** The input of one client that waits for a current view of the metadata. Reading then pauses. */
+  clientHeldBytesMax: 64 * KiB,
   /** A pool opens OpenWire connections long before they log in. Above this number, the login deadline applies. */
   clientUnnamedMax: 1_000,
   /** How long a server that is shutting down waits for its clients to disconnect. */

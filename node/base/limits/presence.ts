@@ -78,6 +78,28 @@ export const presenceLimits = {
   registryTellMs: 1 * second,
   /** For this long after its start, a new peer holds back messages while it lacks the registry (guess). */
   registryFirstSyncMs: 15 * second,
+  /** Confirmations wait for a new friend's registry entries until no new entry has arrived for this long (guess). */
+  registryMatchMs: 3 * second,
+  /** Lookups of unknown names ask the friends for new entries at most this often, unless they need a majority. */
+  viewRefreshMs: 250,
+  /**
+   * With `production`, a peer routes and delivers for this long after a barrier began. It must not exceed
+   * `registryTellMs`, or a silent peer could still use an entry whose removal was confirmed.
+   */
+  viewFreshMs: 1 * second,
+  /** The same time in round trips to the council, which applies if it is longer. */
+  viewFreshTrips: 3,
+  /** A peer repeats the barrier for this long after the last use of its view, so that the next use need not wait. */
+  viewUsedMs: 30 * second,
+  /** How often an unanswered barrier asks all arbiters again. */
+  barrierRetryMs: 100,
+  /**
+   * A barrier without a majority then fails with `NoMajority`, and the peer disconnects its clients. TCP needs 6.2 s to
+   * recover from an outage of 3 to 6 s.
+   */
+  barrierTimeoutMs: 8 * second,
+  /** The number of barriers whose start times are kept. An answer to an older barrier does not make the view fresh. */
+  barrierRoundsMax: 4_096,
   /**
    * The longest lifetime that a card may state, which covers three renewals in a cluster of `cardsMax` peers. A card
    * with a longer lifetime is invalid.

@@ -116,6 +116,8 @@ export interface PeerStatus {
   unsentRemoved?: number
   /** Whether this peer runs with `production`. Missing before version 0.4.0. */
   production?: boolean
+  /** Whether metadata needs a majority, as in a formed cluster with `production`. Missing before version 0.4.0. */
+  strictMetadata?: boolean
   /** The other running guests, and all guests that have a data directory. Missing if there are none. */
   guests?: Guest[]
   /** The members of earlier releases, if the cluster has an ACL that denies. Missing if there are none. */

@@ -26,7 +26,7 @@ interface Step {
 /** The order is that of applying. Users come last, because the first user ends anonymous logins. */
 async function kindsOf(parts: DefinitionParts): Promise<Record<string, Kind>> {
   await parts.users.accounts.ready()
-  await parts.queues.rules.catalog.refresh()
+  await parts.view.refresh()
   const all = [namespaceKinds, queueKinds, routingKinds, logKinds, schemaKinds, userKinds]
   return Object.assign({}, ...all.map((kinds) => kinds(parts)))
 }
@@ -68,6 +68,8 @@ export async function applyAll(
     const size = section === 'schemas' ? 1 : limits.importedAtOnce
     for (let at = 0; at < steps.length; at += size) stages.push(steps.slice(at, at + size))
   }
+  // Definitions that change nothing need no majority, or a peer could not start in order to repair its cluster.
+  if (!dryRun && stages.flat().some(({ change }) => change.action !== 'skip')) await parts.view.current()
   if (!dryRun) for (const stage of stages) await run(stage)
   return stages.flat().map(({ change }) => change)
 }

@@ -93,6 +93,11 @@ export class Arbiter {
     return this.#seal !== undefined
   }
 
+  /** Whether this arbiter has voted for a successor, which may therefore be in office. */
+  get hasSuccessor(): boolean {
+    return this.#seal?.accepted !== undefined
+  }
+
   /** The number of names in the table, including released names. */
   get size(): number {
     return this.#table?.slots.size ?? 0

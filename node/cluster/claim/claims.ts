@@ -17,6 +17,7 @@ import { operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Link } from '../../network/host/link.ts'
+import type { Arbiters } from '../registry/barrier.ts'
 import { Arbiter } from './arbiter.ts'
 import { CouncilKeeper, type CouncilOptions } from './council.ts'
 import type { Holder } from './message.ts'
@@ -78,6 +79,10 @@ export class Claims {
   /** The peers that decide claims. Empty until the cluster's first claim. */
   get arbiters(): readonly PeerId[] {
     return this.#keeper.council.arbiters
+  }
+
+  get keeper(): Arbiters {
+    return this.#keeper
   }
 
   /** False for an arbiter that was restored or away, until the next election gives it the table of names. */

@@ -13,14 +13,15 @@ import type { Link } from '../../network/host/link.ts'
 import { type RoundTrips, stretchedMs } from '../../network/host/round-trips.ts'
 import type { Calls } from '../members/calls.ts'
 import type { Members } from '../members/members.ts'
+import type { Seat } from '../registry/barrier.ts'
 import type { Arbiter } from './arbiter.ts'
 import { isMajority, topRanked } from './electorate.ts'
 import { type Council, claimCalls, type Question, type Verdict } from './message.ts'
 import type { Promises } from './promises.ts'
 import { Rounds } from './rounds.ts'
-import { Succession } from './succession.ts'
+import { Succession, type SuccessionOptions } from './succession.ts'
 
-export interface CouncilOptions {
+export interface CouncilOptions extends Pick<SuccessionOptions, 'view'> {
   readonly me: PeerId
   readonly members: Members
   readonly calls: Calls
@@ -29,6 +30,7 @@ export interface CouncilOptions {
   readonly expectPeers: number
   readonly roundTrips: RoundTrips
   links(): readonly Link[]
+  onCouncil(): void
 }
 
 export class CouncilKeeper {
@@ -67,6 +69,20 @@ export class CouncilKeeper {
 
   get hasTable(): boolean {
     return this.#arbiter.hasTable
+  }
+
+  /** Undefined unless this peer is an arbiter that may answer for its council. */
+  get seat(): Seat | undefined {
+    const { council, hasTable, hasSuccessor, isSealed, invariants } = this.#arbiter
+    return hasTable && !hasSuccessor && !invariants.isBroken ? { council: council.id, isSealed } : undefined
+  }
+
+  /** Elects a council if there is none that can decide. Call this periodically. */
+  convene(): void {
+    const { random, clock } = this.#options
+    // Peers that wait for a council rarely start at the same time, and start more rarely after each failure.
+    if (this.isVacant && this.#electing === undefined && random.float() * (2 + Math.min(this.#tries, 10)) < 1)
+      this.elect().catch(clock.tasks.reporting('elect a council', operatingErrors))
   }
 
   /** Aborts when the current council is replaced or this peer closes. */
@@ -151,6 +167,7 @@ export class CouncilKeeper {
     ended.abort()
     this.#beginTicking()
     for (const link of this.#options.links()) this.onLink(link)
+    this.#options.onCouncil()
   }
 
   /** The longest measured round trip to the arbiters, or to the members before the first council exists. */

@@ -4,9 +4,12 @@
  */
 import type { Invariants } from '../../base/invariant.ts'
 import { limits } from '../../base/limits.ts'
+import { expecting } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { KnownMember, Members } from '../members/members.ts'
 import { chooseVoters } from '../members/voters.ts'
+import type { Purpose } from '../registry/barrier.ts'
+import type { View } from '../registry/view.ts'
 import { electorateOf, isMajority, rankedByHash } from './electorate.ts'
 import { type Ballot, type Council, isHigher, type Proposal, pageOf, type Row, type Verdict } from './message.ts'
 import { hasRefusal, highestRound, type Round, type Rounds } from './rounds.ts'
@@ -16,6 +19,7 @@ export interface SuccessionOptions {
   readonly members: Members
   readonly rounds: Rounds
   readonly invariants: Invariants
+  readonly view: Pick<View, 'isStrict' | 'inherit'>
   /** The number of members that must be known before the first council is elected. */
   readonly expectPeers: number
   newId(): string
@@ -56,6 +60,8 @@ export class Succession {
     const isLost = (peer: PeerId) => members.isLost(peer, !inMemory.includes(peer))
     const chosen = chooseVoters({
       voters: arbiters,
+      // If the last member to stop became the only arbiter, the others could not serve until it has returned.
+      awaitsStopped: this.#options.view.isStrict,
       replicas: limits.councilSizeMax,
       candidates: rankedByHash(withDisk.length > 0 ? withDisk : staying).map(({ peer }) => peer),
       isThere: (peer) => members.cardOf(peer) !== undefined && isFit(peer),
@@ -152,7 +158,9 @@ export class Succession {
   async #seal(peer: PeerId, council: Council, ballot: Ballot, signal: AbortSignal): Promise<Verdict | undefined> {
     const { rounds } = this.#options
     const verdict = await rounds.ask(peer, council, { type: 'seal', ballot }, signal)
-    if (verdict?.outcome !== 'granted' || !verdict.hasTable) return verdict
+    if (verdict?.outcome !== 'granted') return verdict
+    if (this.#options.view.isStrict && !(await this.#inherit(peer, 'read'))) return undefined
+    if (!verdict.hasTable) return verdict
     const rows: Row[] = []
     for (let isLast = false; !isLast; ) {
       const page = await rounds.ask(peer, council, { type: 'read', from: rows.length }, signal)
@@ -161,6 +169,12 @@ export class Succession {
       isLast = page.isLast === true
     }
     return { ...verdict, rows }
+  }
+
+  /** Moves the registry's entries along with the table of names. Returns false if the peer does not answer. */
+  async #inherit(peer: PeerId, purpose: Purpose): Promise<boolean> {
+    const moving = this.#options.view.inherit(peer, purpose)?.then(() => true)
+    return (await moving?.catch(expecting('NoMajority', 'PeerClosed'))) === true
   }
 
   /**
@@ -183,6 +197,7 @@ export class Succession {
     const next = { epoch: council.epoch + 1, id, origin, arbiters, inMemory: arbiters.filter(isInMemory), away }
     const rows = newestRows(sealed)
     const ask = async (peer: PeerId, over: AbortSignal) => {
+      if (this.#options.view.isStrict && !(await this.#inherit(peer, 'write'))) return undefined
       for (let from = 0; ; ) {
         const page = pageOf(rows, from)
         const verdict = await rounds.ask(peer, council, { type: 'install', next, ...page }, over)

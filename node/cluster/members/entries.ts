@@ -36,12 +36,14 @@ export const memberKinds: readonly EntryKind[] = [
   ...[memberEntries, guestEntries].map(
     (prefix): EntryKind => ({
       prefix,
+      needsNoMajority: true,
       problemOf: (peer, value) =>
         !peerShape.test(peer) ? invalidName : parseValue(memberRecord, value) === undefined ? invalidValue : undefined,
     }),
   ),
   {
     prefix: removalEntries,
+    needsNoMajority: true,
     problemOf: (peer, value) =>
       !peerShape.test(peer) ? invalidName : value === 'begun' || value === 'done' ? undefined : invalidValue,
   },

@@ -55,8 +55,7 @@ interface Absence {
   readonly isMissed: boolean
 }
 
-const logQueues = 'log-queues'
-const features = [logQueues]
+const features = ['log-queues', 'barrier'] as const
 const tickMs = 1_000
 const lookMs = 50
 
@@ -143,11 +142,13 @@ export class Members {
 
   /** Returns the members, present or absent, whose version has no queues on logs. */
   outdated(): PeerId[] {
-    const registered = this.entries
-      .peers()
-      .filter((peer) => !this.entries.recordOf(peer)?.features?.includes(logQueues))
     const running = this.cards().filter(({ version }) => /^0\.[12]\./.test(version))
-    return [...new Set([...registered, ...running.map(({ peer }) => peer)])]
+    return [...new Set([...this.lacking('log-queues'), ...running.map(({ peer }) => peer)])]
+  }
+
+  /** Returns the members with a disk, present or absent, whose version lacks the feature. */
+  lacking(feature: (typeof features)[number]): PeerId[] {
+    return this.entries.peers().filter((peer) => !this.entries.recordOf(peer)?.features?.includes(feature))
   }
 
   isLowOnDisk(peer: PeerId): boolean {
@@ -279,7 +280,7 @@ export class Members {
     // in memory and saves it later.
     const write = (record: MemberRecord, as?: 'guest') =>
       this.entries.describe(peer, record, as).catch(expecting(...operatingErrors))
-    const record = { name, zone, isStopped, features }
+    const record = { name, zone, isStopped, features: [...features] }
     if (role === 'peer') return write({ ...record, ...(expectPeers > 1 && { expects: expectPeers }) })
     await write(record, 'guest')
     // Earlier releases know no resignation, and take this peer for a member that has stopped.

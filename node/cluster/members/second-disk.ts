@@ -9,7 +9,9 @@ const entryName = 'cluster/never-alone'
 
 export const clusterSettingKind: EntryKind = {
   prefix: 'cluster/',
-  problemOf: (path, value) => (path !== 'never-alone' || ['true', 'false'].includes(value) ? undefined : invalidValue),
+  needsNoMajority: true,
+  problemOf: (path, value) =>
+    !['never-alone', 'production'].includes(path) || ['true', 'false'].includes(value) ? undefined : invalidValue,
 }
 
 export class SecondDisk {

@@ -6,7 +6,8 @@
  *   message Exchange { bytes print = 1; bool ask = 2; bytes buckets = 3; repeated bytes entries = 4;
  *                      uint64 contact = 5;   // the sender's contact time plus 1; version 0.1.0 omits it
  *                      bool ended = 6;       // the entries are tombstones or obsolete
- *                      uint64 ping = 7; uint64 pong = 8; }   // a pong follows once all earlier messages are handled
+ *                      uint64 ping = 7; uint64 pong = 8;     // a pong follows once all earlier messages are handled
+ *                      uint64 skips = 9; }                   // see match.ts; barrier.ts has further fields
  */
 
 import { waitAtMost } from '../../base/async.ts'
@@ -26,6 +27,7 @@ import type { Entry } from './entry.ts'
 import { FirstSync } from './first-sync.ts'
 import { Forwarding } from './forwarding.ts'
 import { horizonEntry } from './horizon.ts'
+import { Match } from './match.ts'
 import type { Registry } from './registry.ts'
 
 export interface ExchangeOptions {
@@ -57,15 +59,25 @@ interface Friend {
   /** Resolves when we have handled all messages that the friend has sent so far. */
   handled: Promise<void> | undefined
   readonly difference: Difference
+  readonly match: Match
+}
+
+/** The part of the protocol that `barrier.ts` adds. */
+export interface Checks {
+  onMessage(link: Link, message: MessageReader): void
+  onMatch(): void
 }
 
 export class RegistryExchange {
   readonly firstSync: FirstSync
+  checks: Checks | undefined
   readonly #options: ExchangeOptions
   readonly #friends = new WeakMap<Link, Friend>()
   readonly #timer: Timer
   readonly #forwarding: Forwarding
   readonly #waiters = new Set<{ isDone(): boolean; resolve(): void }>()
+  /** The entries that apply here, but are sent only when they are on disk, or by `flush`. */
+  readonly #unsent = new Map<string, Entry>()
   #pings = 0
   #wasEverLevel = false
   #isClosed = false
@@ -76,6 +88,7 @@ export class RegistryExchange {
     this.#forwarding = new Forwarding({ ...options, send: (link, entries) => this.#offer(link, entries) })
     this.#timer = options.clock.every(limits.shuffleMs, () => {
       this.#tidy()
+      this.flush()
       const links = options.links()
       const link = links[Math.floor(options.random.float() * links.length)]
       if (link !== undefined) this.#ask(link)
@@ -86,8 +99,53 @@ export class RegistryExchange {
     this.#ask(link)
   }
 
-  /** Sends the entry to all friends. Resolves when they have it, or after `limits.registryTellMs` at the latest. */
-  async publish(entry: Entry): Promise<void> {
+  /** Call this for each entry that the registry takes. */
+  onEntry(entry: Entry): void {
+    this.#unsent.set(entry.name, entry)
+  }
+
+  /** Sends the entries that this peer has held back, so that the next message on any link follows all entries. */
+  flush(): void {
+    this.#forwarding.flush()
+    if (this.#unsent.size === 0) return
+    // One message makes entries that belong together apply together.
+    let [entries, size] = [[] as Entry[], 0]
+    for (const entry of [...this.#unsent.values()]) {
+      entries.push(entry)
+      size += entry.bytes.length
+      if (size < limits.frameBytesMax / 2) continue
+      this.#spread(entries)
+      ;[entries, size] = [[], 0]
+    }
+    if (size > 0) this.#spread(entries)
+  }
+
+  matchOf(link: Link): Match {
+    return this.#friendAt(link).match
+  }
+
+  /** Compares the registries again, unless the link has matched. */
+  advance(link: Link): void {
+    if (!this.matchOf(link).isComplete) this.#ask(link)
+  }
+
+  /** Resolves when the links to these friends have matched, or make no progress. */
+  async matched(isWanted: (peer: PeerId) => boolean): Promise<void> {
+    const { links, isOutdated, clock } = this.#options
+    const isUnderway = (link: Link) =>
+      link.open && this.matchOf(link).isUnderway(clock.now()) && isWanted(link.peer) && !isOutdated?.(link.peer)
+    const awaited = links().filter(isUnderway)
+    while (!this.#isClosed && awaited.some(isUnderway)) {
+      await this.#until(() => !awaited.some(isUnderway), limits.barrierRetryMs)
+      for (const link of awaited.filter(isUnderway)) this.advance(link)
+    }
+  }
+
+  /**
+   * Sends the entry to all friends, and waits for `first`. Then resolves when the friends have the entry, or after
+   * `limits.registryTellMs` at the latest.
+   */
+  async publish(entry: Entry, first?: () => Promise<void> | undefined): Promise<void> {
     this.#spread([entry])
     // Wait only for friends that have sent a fingerprint. Peers of the first release have no registry and never
     // respond.
@@ -95,6 +153,8 @@ export class RegistryExchange {
     // Also accept a pong as confirmation, because the fingerprints may never match while other entries are being
     // written.
     const hasAnswered = this.#ping()
+    const waiting = first?.()
+    if (waiting !== undefined) await waiting
     await this.#until(() => asked.every((link) => !link.open || hasAnswered(link) || this.#isLevel(link)))
   }
 
@@ -180,9 +240,18 @@ export class RegistryExchange {
   async #onMessage(link: Link, bytes: Uint8Array, earlier: Friend['handled']): Promise<void> {
     const message = new MessageReader(bytes)
     const friend = this.#friendAt(link)
+    const { match } = friend
+    const now = this.#options.clock.now()
+    match.onFriendSkips(message.int(9), now)
+    this.checks?.onMessage(link, message)
+    if (message.has(10) || message.has(12)) return
+    const wasMatched = match.isComplete
+    if (message.has(1)) match.onPrint(now)
+    if (message.has(3) && !wasMatched)
+      match.onBuckets(differingBuckets(this.#options.registry.prints, message.bytes(3, bucketCount * printBytes)))
     if (message.has(7) || message.has(8)) await earlier
     if (message.has(7)) this.#forwarding.flush()
-    if (message.has(7)) this.#send(link, new MessageWriter().int(8, message.int(7)))
+    if (message.has(7)) this.send(link, new MessageWriter().int(8, message.int(7)))
     if (message.has(8)) friend.pong = Math.max(friend.pong, message.int(8))
     const [entries, asks] = [message.all(4), message.bool(2)]
     if (message.has(1)) friend.print = new Uint8Array(message.bytes(1, printBytes))
@@ -197,6 +266,7 @@ export class RegistryExchange {
     }
     if (this.#isLevel(link)) this.#onLevel(friend)
     else if (this.#options.registry.contact.time === 0) this.firstSync.onDifference()
+    if (!wasMatched && match.isComplete) this.checks?.onMatch()
     for (const { isDone, resolve } of this.#waiters) if (isDone()) resolve()
     if (!asks || !message.has(1)) return
     if (this.#isLevel(link)) this.#tell(link)
@@ -206,7 +276,9 @@ export class RegistryExchange {
   async #onEntries(link: Link, entries: readonly Uint8Array[], areEnded: boolean): Promise<void> {
     const origin = this.#friendAt(link).contactTime === undefined ? 'unsure' : areEnded ? 'ended' : 'live'
     const { news, merges, fault } = await this.#options.registry.accept(entries, origin)
+    if (news.length > 0) this.matchOf(link).onProgress(this.#options.clock.now())
     for (const entry of merges) this.#spread([entry])
+    this.#onSent(news)
     if (this.#options.isLarge?.() && !this.#isClosed) this.#forwarding.add(news, link)
     else if (news.length > 0) this.#spread(news, link)
     if (news.some(({ name }) => name === horizonEntry)) this.#tidy()
@@ -215,6 +287,7 @@ export class RegistryExchange {
   }
 
   #onLevel(friend: Friend): void {
+    friend.match.onLevel()
     const isFirst = !this.#wasEverLevel
     this.#wasEverLevel = true
     this.firstSync.end()
@@ -238,24 +311,27 @@ export class RegistryExchange {
     this.#options.clock.tasks.run('tidy the registry', tidying, diskErrors)
   }
 
-  async #until(isDone: () => boolean): Promise<void> {
+  async #until(isDone: () => boolean, ms: number = limits.registryTellMs): Promise<void> {
     if (isDone() || this.#isClosed) return
     const { promise, resolve } = Promise.withResolvers<void>()
     const waiter = { isDone, resolve }
     this.#waiters.add(waiter)
-    await waitAtMost(this.#options.clock, limits.registryTellMs, promise)
+    await waitAtMost(this.#options.clock, ms, promise)
     this.#waiters.delete(waiter)
   }
 
   #friendAt(link: Link): Friend {
-    return getOrAdd(this.#friends, link, () => ({ difference: new Difference(), pong: 0, handled: undefined }))
+    return getOrAdd(this.#friends, link, () => {
+      const match = new Match(this.#options.clock.now())
+      return { difference: new Difference(), match, pong: 0, handled: undefined }
+    })
   }
 
   /** Pings all friends that support pings. Returns a function that checks whether a given friend has answered. */
   #ping(): (link: Link) => boolean {
     const ping = ++this.#pings
     for (const link of this.#options.links())
-      if (this.#answersPings(link)) this.#send(link, new MessageWriter().int(7, ping))
+      if (this.#answersPings(link)) this.send(link, new MessageWriter().int(7, ping))
     return (link) => this.#friendAt(link).pong >= ping
   }
 
@@ -273,11 +349,20 @@ export class RegistryExchange {
    * get the entries in a later comparison.
    */
   #spread(entries: readonly Entry[], except?: Link): void {
+    this.#onSent(entries)
     for (const link of this.#options.links()) if (link !== except) this.#offer(link, entries)
   }
 
+  #onSent(entries: readonly Entry[]): void {
+    for (const entry of entries) if (this.#unsent.get(entry.name) === entry) this.#unsent.delete(entry.name)
+  }
+
   #offer(link: Link, entries: readonly Entry[]): void {
-    if (entries.length === 1 || link.hasRoom) this.#sendEntries(link, entries, false)
+    if (entries.length === 1 || link.hasRoom) return void this.#sendEntries(link, entries, false)
+    const match = this.matchOf(link)
+    const wasMatched = match.isComplete
+    match.onSkipped(this.#options.clock.now())
+    if (wasMatched) this.#tell(link)
   }
 
   async #sendDifference(link: Link, theirs: Uint8Array): Promise<void> {
@@ -328,19 +413,19 @@ export class RegistryExchange {
   #sendEntries(link: Link, entries: readonly Entry[], areEnded: boolean): void {
     const message = new MessageWriter().bool(6, areEnded)
     for (const { bytes } of entries) message.bytes(4, bytes)
-    this.#send(link, message)
+    this.send(link, message)
   }
 
   #sendBuckets(link: Link, asks: boolean): void {
-    this.#send(link, this.#withHorizon().bool(2, asks).bytes(3, this.#options.registry.prints))
+    this.send(link, this.#withHorizon().bool(2, asks).bytes(3, this.#options.registry.prints))
   }
 
   #ask(link: Link): void {
-    this.#send(link, this.#withHorizon().bytes(1, this.#options.registry.total).bool(2, true))
+    this.send(link, this.#withHorizon().bytes(1, this.#options.registry.total).bool(2, true))
   }
 
   #tell(link: Link): void {
-    this.#send(link, new MessageWriter().bytes(1, this.#options.registry.total))
+    this.send(link, new MessageWriter().bytes(1, this.#options.registry.total))
   }
 
   /**
@@ -352,7 +437,9 @@ export class RegistryExchange {
     return entry === undefined ? new MessageWriter() : new MessageWriter().bytes(4, entry.bytes)
   }
 
-  #send(link: Link, message: MessageWriter): void {
+  send(link: Link, message: MessageWriter): void {
+    const { skips } = this.matchOf(link)
+    if (skips > 0) message.int(9, skips)
     message.int(5, this.#options.registry.contact.time + 1)
     link.send(encodeFriendFrame({ type: 'registry', message: message.finish() }))
   }

@@ -16,6 +16,10 @@ export interface EntryKind {
   deletionsOf?(path: string, value: string): string[]
   /** Whether the entry applies only while the peer that wrote it is present in the cluster. */
   isTemporary?(path: string): boolean
+  /** Set for entries that repair a cluster, or that the peer writes for itself. They never wait for a majority. */
+  readonly needsNoMajority?: true
+  /** Set for entries that decide where a message goes. */
+  readonly isRouting?: true
 }
 
 /** Looks up the rules for an entry. An entry of an unknown kind, as from a later version, counts as valid and live. */
@@ -40,6 +44,14 @@ export class EntryKinds {
 
   isTemporary({ name }: Entry): boolean {
     return this.#kindOf(name)?.isTemporary?.(pathOf(name)) ?? false
+  }
+
+  needsMajority({ name }: Entry): boolean {
+    return this.#kindOf(name)?.needsNoMajority !== true
+  }
+
+  isRouting({ name }: Entry): boolean {
+    return this.#kindOf(name)?.isRouting === true
   }
 
   #kindOf(name: string): EntryKind | undefined {

@@ -5,12 +5,12 @@
  *
  * - `table.ts` holds the live entries and the fingerprints in memory, and `stored.ts` holds all entries on disk.
  * - `horizon.ts` forgets old tombstones, and `contact.ts` detects that this peer has missed forgotten deletions.
- * - `exchange.ts` replicates entries between peers.
+ * - `exchange.ts` replicates entries between peers, and `view.ts` decides when this peer may act on its entries.
  * - `fields.ts` merges concurrent changes of one entry.
  * - `kind.ts` describes the rules for each kind of entry.
  */
 
-import { singleFlight } from '../../base/async.ts'
+import { Serial, singleFlight } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
 import { diskErrors, expecting, type Tasks } from '../../base/tasks.ts'
@@ -19,6 +19,7 @@ import { sameBytes } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
+import { synced } from '../../storage/store/feed-state.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import { type AlertOptions, RegistryAlerts } from './alerts.ts'
 import { bucketOf } from './buckets.ts'
@@ -31,7 +32,7 @@ import { StoredEntries } from './stored.ts'
 import { EntryTable } from './table.ts'
 
 export interface RegistrySync {
-  /** Sends the entry to the connected peers, and resolves when they have it. */
+  /** See `View.write`. */
   tell(entry: Entry): Promise<void>
   /** Resolves when our registry has caught up with the connected peers, or when there are no such peers. */
   registryFetched(): Promise<void>
@@ -75,6 +76,8 @@ export interface WriteOptions {
 
 /** The prefix of the entries that record the deletion of a topic or a subscription. */
 export const goneEntries = 'gone/'
+/** A synced write of this key makes the earlier writes of entries durable. */
+const syncedKey = 'registry-synced'
 
 export class Registry {
   readonly #options: RegistryOptions
@@ -88,6 +91,9 @@ export class Registry {
   readonly contact: Contact
   /** The last count of the temporary entries whose authors are absent. They do not count towards the size limits. */
   #abandoned = { count: 0, bytes: 0 }
+  readonly #saving = new Set<Promise<void>>()
+  readonly #syncs = new Serial()
+  #isSynced = false
 
   private constructor(options: RegistryOptions) {
     const { state, clock } = options
@@ -203,7 +209,7 @@ export class Registry {
   draft(name: string, value: string, after = 0, { mayOverfill = false, fields }: WriteOptions = {}): Entry {
     const known = this.#table.find(name)
     const stamp = this.#options.hybrid.stamp()
-    const since = Math.max(known?.time ?? 0, after, this.horizon.time)
+    const since = Math.max(known?.time ?? 0, after, this.horizon.time, this.#table.newestUnder(name))
     const time = Math.max(stamp.time, since + 1)
     const revision = { known: this.live(name), since, value, time }
     const history = fields && value !== '' ? historyOf({ ...revision, maps: fields.maps ?? [] }) : undefined
@@ -240,6 +246,30 @@ export class Registry {
     }
     await Promise.all(saving.map((each) => each.catch(this.tasks.reporting('apply a registry entry', diskErrors))))
     return { news, merges, fault }
+  }
+
+  /** Resolves when all entries that this peer has now would survive a power cut. */
+  saved(): Promise<void> {
+    return this.#syncs.share(async () => {
+      if (this.#isSynced) return
+      this.#isSynced = true
+      try {
+        await Promise.allSettled(this.#saving)
+        await this.#stored.flush()
+        await this.#options.state.batch([{ type: 'put', key: syncedKey, value: Uint8Array.of(1) }], synced)
+      } catch (error) {
+        this.#isSynced = false
+        throw storageError(error, 'state')
+      }
+    })
+  }
+
+  needsMajority(entry: Entry): boolean {
+    return this.#kinds.needsMajority(entry)
+  }
+
+  isRouting(entry: Entry): boolean {
+    return this.#kinds.isRouting(entry)
   }
 
   /**
@@ -306,9 +336,15 @@ export class Registry {
     if (known !== undefined) this.#table.remove(known)
     const isValid = this.#add(entry, isLive)
     const saving = this.#stored.write(entry.name, entry)
+    this.#saving.add(saving)
+    this.#isSynced = false
     if (isValid) this.#apply(entry)
     else this.#options.onDropped(entry.name)
-    await saving
+    try {
+      await saving
+    } finally {
+      this.#saving.delete(saving)
+    }
   }
 
   #apply(entry: Entry): void {

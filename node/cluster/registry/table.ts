@@ -57,6 +57,13 @@ export class EntryTable {
     return this.#kinds.deletionsOf(entry).some((name) => entry.time <= (this.find(name)?.time ?? 0))
   }
 
+  /** Returns the timestamp of the newest live entry that a deletion with this name would make obsolete. */
+  newestUnder(deletion: string): number {
+    let newest = 0
+    for (const { time } of this.#byDeletion.get(deletion) ?? []) newest = Math.max(newest, time)
+    return newest
+  }
+
   /** Returns the live entries that this deletion makes obsolete. */
   endedBy({ name, time }: Entry): Entry[] {
     return [...(this.#byDeletion.get(name) ?? [])].filter((entry) => entry.time <= time)

@@ -8,6 +8,7 @@ import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
 import { logCleaning } from './log-cleaning.ts'
 import { goneEntries, type Registry } from './registry.ts'
+import type { View } from './view.ts'
 
 export interface Deletion {
   topic: TopicName
@@ -73,27 +74,26 @@ const copyFeedsMax = 50
 export const topicKinds: EntryKind[] = [
   { prefix: goneEntries, problemOf: problemOfDeletion, isRemoval: () => true },
   { prefix: topicEntries, problemOf: problemIn(storedSettings), deletionsOf },
-  { prefix: copyEntries, problemOf: problemIn(safeCopies), deletionsOf },
+  { prefix: copyEntries, needsNoMajority: true, problemOf: problemIn(safeCopies), deletionsOf },
 ]
 
 const deletionNameOf = memoized((topic: TopicName) => `${goneEntries}${topic}`)
 
 export class TopicRegistry {
   readonly #registry: Registry
-  readonly #tell: (entry: Entry) => Promise<void>
+  readonly #view: Pick<View, 'write' | 'current'>
   readonly #newestTime: (topic: TopicName) => number
   /** Caches the parsed settings, because retention reads them every few seconds. */
   readonly #parsed = new WeakMap<Entry, StoredSettings>()
   readonly #copies = new WeakMap<Entry, SafeCopies>()
 
   /**
-   * `tell` sends an entry to the connected peers, and resolves when they have it. `newestTime` returns the timestamp of
-   * the topic's newest record on this peer. A deletion must be dated after that record, even if the publisher's clock
-   * is ahead of ours.
+   * `newestTime` returns the timestamp of the topic's newest record on this peer. A deletion must be dated after that
+   * record, even if the publisher's clock is ahead of ours.
    */
-  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>, newestTime: (topic: TopicName) => number) {
+  constructor(registry: Registry, view: Pick<View, 'write' | 'current'>, newestTime: (topic: TopicName) => number) {
     this.#registry = registry
-    this.#tell = tell
+    this.#view = view
     this.#newestTime = newestTime
   }
 
@@ -111,8 +111,9 @@ export class TopicRegistry {
   }
 
   async deleteSubscription(topic: TopicName, name: string): Promise<void> {
+    await this.#view.current()
     const newest = this.#newestTime(passingTopicOf('$cursors.', topic))
-    await this.#tell(await this.#registry.put(`${goneEntries}${topic}/${name}`, '', newest))
+    await this.#view.write(await this.#registry.put(`${goneEntries}${topic}/${name}`, '', newest))
   }
 
   /** Whether the topic was deleted and has not been used since. */
@@ -122,8 +123,10 @@ export class TopicRegistry {
   }
 
   async delete(topic: TopicName): Promise<void> {
+    const waiting = this.#view.current()
+    if (waiting !== undefined) await waiting
     const after = Math.max(this.#newestTime(topic), this.#registry.get(`${topicEntries}${topic}`)?.time ?? 0)
-    await this.#tell(await this.#registry.put(`${goneEntries}${topic}`, '', after))
+    await this.#view.write(await this.#registry.put(`${goneEntries}${topic}`, '', after))
   }
 
   /** If the topic was deleted, recreates it with default settings. */
@@ -132,7 +135,7 @@ export class TopicRegistry {
     // Ignore a full registry and a failed write, so that reading still works. The entry takes effect in memory, and is
     // saved and replicated later.
     const entry = await this.#write(topic, unset, { mayOverfill: true }).catch(expecting(...operatingErrors))
-    if (entry !== undefined) this.#registry.tasks.run('send a registry entry', this.#tell(entry))
+    if (entry !== undefined) this.#registry.tasks.run('send a registry entry', this.#view.write(entry), operatingErrors)
   }
 
   settings(topic: TopicName): StoredSettings {
@@ -142,7 +145,7 @@ export class TopicRegistry {
   }
 
   async configure(topic: TopicName, settings: StoredSettings): Promise<void> {
-    await this.#tell(await this.#write(topic, settings))
+    await this.#view.write(await this.#write(topic, settings))
   }
 
   /** Returns the same object until the entry changes, so that callers can detect a change by identity. */
@@ -155,7 +158,9 @@ export class TopicRegistry {
   async addSafeCopies(topic: TopicName, more: SafeCopies): Promise<void> {
     const others = Object.entries(this.safeCopies(topic)).filter(([feed]) => !(feed in more))
     const all = Object.fromEntries([...others, ...Object.entries(more)].slice(-copyFeedsMax))
-    await this.#tell(await this.#registry.put(`${copyEntries}${topic}`, JSON.stringify(all), this.deletedAt(topic)))
+    await this.#view.write(
+      await this.#registry.put(`${copyEntries}${topic}`, JSON.stringify(all), this.deletedAt(topic)),
+    )
   }
 
   #write(topic: TopicName, settings: StoredSettings, options?: { mayOverfill: boolean }): Promise<Entry> {

@@ -229,7 +229,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     },
     addSchedule: (...given) => (peer.schedules as { add: ApiBroker['addSchedule'] }).add(...given),
     hasDeadLetters: async (on) => {
-      await local.broker?.catalog.refresh()
+      await local.broker?.view.refresh()
       if (hasWildcard(on) || local.broker?.catalog.kindsOf(on as TopicName).length !== 0) return true
       return (await peer.topics()).some(({ name }) => name === on)
     },

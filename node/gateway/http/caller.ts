@@ -46,6 +46,11 @@ export class Caller implements Permit {
     return this.#user?.account
   }
 
+  /** Undefined for the holder of the token, who must be able to repair a cluster without a majority. */
+  get view(): Broker['view'] | undefined {
+    return this.#user?.broker.view
+  }
+
   get level(): Level {
     const { account } = this
     if (account === undefined) return 'token'

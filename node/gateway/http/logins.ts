@@ -57,11 +57,13 @@ export class ApiLogins {
     return sessions.link(caller, { expiresAt })
   }
 
-  /** Rejects with `ApiFailed`, with status 401 or 429. */
-  async callerOf(request: IncomingMessage): Promise<Caller> {
+  /** Rejects with `ApiFailed`, with status 401 or 429. With `needsView`, a user can get `NoMajority`. */
+  async callerOf(request: IncomingMessage, { needsView = true } = {}): Promise<Caller> {
     const credentials = basicCredentialsIn(request.headers.authorization)
-    if (credentials !== undefined) return this.logIn(request, credentials)
     const token = tokenOf(request.headers)
+    const isUser = credentials !== undefined || this.sessionsOf(request).find(token)?.caller.account !== undefined
+    if (needsView && isUser) await this.#users?.broker.view.fresh()
+    if (credentials !== undefined) return this.#logIn(request, credentials)
     const ownerOf = async () => (isEqualInConstantTime(token, this.#token) ? this.#owner : undefined)
     const caller =
       this.sessionsOf(request).find(token)?.caller ??
@@ -73,8 +75,13 @@ export class ApiLogins {
     throw new GrapevineError('ApiFailed', sentence, { status: 401 })
   }
 
-  /** Rejects like `callerOf`. */
-  async logIn(request: IncomingMessage, credentials: { name: string; password: string }): Promise<Caller> {
+  /** For the start of a session. Rejects like `callerOf`. */
+  async logInAnew(request: IncomingMessage, credentials: { name: string; password: string }): Promise<Caller> {
+    await this.#users?.broker.view.barrier()
+    return this.#logIn(request, credentials)
+  }
+
+  async #logIn(request: IncomingMessage, credentials: { name: string; password: string }): Promise<Caller> {
     const address = addressOf(request)
     const caller = await this.#limit.attempt(address, credentials.name, async () => {
       if (this.#users === undefined) return undefined

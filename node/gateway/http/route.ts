@@ -103,6 +103,7 @@ async function answer(endpoint: Endpoint, request: FastifyRequest, reply: Fastif
     const checked = { query: query && checkShape(request.query, query), body: body && checkShape(request.body, body) }
     const result = await handle({ ...checked, request, reply, recheck })
     hasSucceeded = true
+    if (delivers) await caller.view?.fresh()
     if (delivers || method !== 'POST') recheck()
     if (answers === undefined) return {}
     return shows && !caller.has('read-only') ? shows(result as never, caller) : result

@@ -114,7 +114,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     const refusal = refusalOf(headers, isLoopback(where.host) && !isEncrypted(raw))
     if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
     if (needs !== 'nothing') {
-      request.apiCaller = await logins.callerOf(raw)
+      // Monitoring must go on while the cluster has no majority.
+      request.apiCaller = await logins.callerOf(raw, { needsView: needs !== 'read-only' })
       request.apiCaller.check(typeof needs === 'string' ? needs : 'login')
     }
     if (publishes) await local?.pressure.admitRequest()
@@ -195,7 +196,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
 function statusOf(error: unknown): number {
   if (isError(error, 'ApiFailed')) return error.data.status || 500
   if (isError(error, 'RegistryFull')) return 507
-  if (isError(error, 'StorageFull')) return 503
+  if (isError(error, 'StorageFull') || (isError(error, 'NoMajority') && error.data.log === '')) return 503
   if (isError(error)) return 400
   // Fastify sets `statusCode` for malformed requests.
   return (error as { statusCode?: number }).statusCode ?? 500

@@ -18,6 +18,8 @@ export class SocketGate {
   readonly #caller: Caller
   readonly #takesAnswers: boolean
   #opening: Record<string, unknown> | undefined
+  /** Resolves when the messages that wait for a fresh view have passed. */
+  #held: Promise<void> | undefined
 
   /** Call this after the handler has added its listeners. `takesAnswers` says that records may fail one by one. */
   constructor(socket: WebSocket, definition: SocketDefinition, caller: Caller, takesAnswers: boolean) {
@@ -26,14 +28,36 @@ export class SocketGate {
     this.#caller = caller
     this.#takesAnswers = takesAnswers
     const listeners = socket.rawListeners('message')
-    socket.removeAllListeners('message').on('message', (data: Buffer, isBinary: boolean) => {
-      if (!this.#passes(() => (isBinary ? this.#admitsRecords(data) : this.#admitsText(data)))) return
-      for (const listener of listeners) listener.call(socket, data, isBinary)
-    })
+    socket.removeAllListeners('message').on('message', (data: Buffer, isBinary: boolean) =>
+      this.#whenFresh(() => {
+        if (!this.#passes(() => (isBinary ? this.#admitsRecords(data) : this.#admitsText(data)))) return
+        for (const listener of listeners) listener.call(socket, data, isBinary)
+      }),
+    )
+    const unwatch = caller.view?.watch((change) => change === 'lost' && socket.terminate())
+    socket.once('close', () => unwatch?.())
+  }
+
+  /** Keeps the order of the messages, and reads no more while one waits. */
+  #whenFresh(act: () => void): void {
+    const [socket, fresh] = [this.#socket, this.#caller.view?.fresh()]
+    if (fresh === undefined && this.#held === undefined) return void act()
+    const wasReading = !socket.isPaused
+    socket.pause()
+    const held: Promise<void> = Promise.all([this.#held, fresh])
+      .then(() => {
+        if (this.#held === held) this.#held = undefined
+        if (wasReading) socket.resume()
+        act()
+      })
+      // The client connects again, and then learns that the peer has no majority.
+      .catch(() => socket.terminate())
+    this.#held = held
   }
 
   /** Closes the socket if the user is deleted, or may no longer do what the socket was opened for. */
   recheck(): void {
+    this.#caller.view?.keepFresh()
     const { needs } = this.#definition
     this.#passes(() => {
       this.#caller.check(typeof needs === 'string' || this.#opening ? needs : 'login', this.#opening)

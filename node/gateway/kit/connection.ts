@@ -6,11 +6,12 @@
 import { afterAwake } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo, Multiplexed, OpenConnection } from '../../broker/connections.ts'
-import { BrokerError } from '../../broker/errors.ts'
+import { BrokerError, brokerErrors } from '../../broker/errors.ts'
 import type { Shortage } from '../../broker/pressure.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
 import { Budget, type PeerBudget } from './budget.ts'
+import { HeldInput } from './held-input.ts'
 import type { Login } from './login.ts'
 import { Outbox } from './outbox.ts'
 import type { Pending } from './pending.ts'
@@ -18,6 +19,7 @@ import type { ByteStream, StreamEnds } from './stream.ts'
 import { Throttle } from './throttle.ts'
 
 export const closingReason = 'the peer is closing'
+export const minorityReason = 'the peer cannot reach a majority of its cluster: connect to another peer'
 
 export interface Conversation extends Multiplexed {
   onData(chunk: Buffer): void
@@ -53,7 +55,7 @@ export interface ConnectionParts {
   leaving: Pending
   /** The listener's connections that may wait for their login without a deadline. */
   unnamed: Set<ClientConnection>
-  broker: Pick<Broker, 'report' | 'pressure' | 'connections' | 'usage' | 'secondDisk' | 'checkConnectionQuota'>
+  broker: Pick<Broker, 'report' | 'pressure' | 'connections' | 'usage' | 'secondDisk' | 'checkConnectionQuota' | 'view'>
   onClosed(): void
 }
 
@@ -73,6 +75,7 @@ export class ClientConnection implements OpenConnection {
   /** The checks of the connection quota that `enter` has begun and that have not failed. */
   readonly #entering = new Map<string, Promise<void> | undefined>()
   readonly #throttle: Throttle
+  readonly #input: HeldInput
   /** Empty before the login, and if the client can use several namespaces. */
   #soleNamespace = ''
   #login: Login | undefined
@@ -104,24 +107,34 @@ export class ClientConnection implements OpenConnection {
       onSettled: () => this.conversation.onRoom(),
       onEvicted: () => this.#onEvicted(),
     })
-    this.outbox = new Outbox({ stream, clock, budget: this.budget, onRoom: () => this.conversation.onRoom() })
+    const { view } = parts.broker
+    this.outbox = new Outbox({ stream, clock, view, budget: this.budget, onRoom: () => this.conversation.onRoom() })
+    this.#input = new HeldInput({
+      onData: (chunk) => this.#onData(chunk),
+      onClosed: () => this.#onClosed(),
+      onChange: () => this.#updatePaused(),
+      onFailed: (error) => {
+        clock.tasks.report('read from a client', error, brokerErrors)
+        this.force(minorityReason)
+      },
+    })
     this.#throttle = new Throttle(parts.broker.usage, clock, () => this.#updatePaused())
     this.#timer = afterAwake(clock, limits.clientLoginMs, () => stream.destroy())
     this.conversation = converse(this)
     stream.start({
       onData: (chunk) => {
         this.#lastActivityAt = clock.now()
+        // A login sees every change of the users that was confirmed before the client connected.
+        const isFirst = this.#receivedBytes === 0
         this.#receivedBytes += chunk.length
-        const namespace = this.#soleNamespace
-        this.conversation.onData(chunk)
-        if (namespace !== '' && !this.#isEnding) this.#throttle.collect(namespace, chunk.length)
+        this.#input.add(chunk, this.#isEnding ? undefined : isFirst ? view.barrier() : view.fresh())
       },
       onSent: () => {
         if (this.#isPaused) this.#lastActivityAt = clock.now()
         this.outbox.onSent()
       },
       onEnding: () => this.linger(),
-      onClosed: () => this.#onClosed(),
+      onClosed: () => this.#input.onClosed(),
     })
   }
 
@@ -208,6 +221,7 @@ export class ClientConnection implements OpenConnection {
 
   /** Call this every `limits.clientRenewMs`. */
   renew(now: number): void {
+    this.#parts.broker.view.keepFresh()
     if (this.#login?.expiresAt !== undefined) this.checkLogin()
     const isAlone = (this.#isAlone || this.#heldBytes >= 1) && this.#parts.broker.secondDisk.isMissing
     if (isAlone !== this.#isAlone && !this.#blocking) this.conversation.onAlone?.(isAlone)
@@ -291,6 +305,12 @@ export class ClientConnection implements OpenConnection {
     this.#parts.stream.destroy()
   }
 
+  #onData(chunk: Buffer): void {
+    const namespace = this.#soleNamespace
+    this.conversation.onData(chunk)
+    if (namespace !== '' && !this.#isEnding) this.#throttle.collect(namespace, chunk.length)
+  }
+
   #block(): PromiseWithResolvers<void> {
     if (this.#blocking === undefined) {
       this.#blocking = Promise.withResolvers()
@@ -302,7 +322,8 @@ export class ClientConnection implements OpenConnection {
 
   #updatePaused(): void {
     const lacksMemory = this.#blocking !== undefined && this.#parts.broker.pressure.shortage === 'memory'
-    const isPaused = lacksMemory || this.#throttle.mustPause || this.budget.mustPause(this.#isPaused)
+    const isPaused =
+      lacksMemory || this.#input.isFull || this.#throttle.mustPause || this.budget.mustPause(this.#isPaused)
     if (isPaused === this.#isPaused) return
     this.#isPaused = isPaused
     this.#lastActivityAt = this.clock.now()

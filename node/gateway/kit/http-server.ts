@@ -14,6 +14,8 @@ export interface HttpApi {
   readonly connectionsMax: number
   readonly options?: ServerOptions
   readonly onRequest: RequestListener
+  /** Returns the body of status 503, with which a peer without a majority sends its clients elsewhere. */
+  unavailable(reason: string): object
   /** Called before the server listens. */
   prepare?(server: Server): void
   /** Must close `served` and `access`. Called before the open sockets are destroyed. */
@@ -22,7 +24,18 @@ export interface HttpApi {
 
 /** Rejects with `ListenFailed`. */
 export async function serveHttpApi(api: HttpApi): Promise<OpenServer> {
-  const { broker, access, served, onRequest } = api
+  const { broker, access, served } = api
+  const onRequest: RequestListener = (request, response) => {
+    const waiting = broker.view.fresh()
+    if (waiting === undefined) return void api.onRequest(request, response)
+    const refuse = (error: Error) => {
+      const headers = { 'content-type': 'application/json', connection: 'close' }
+      response.writeHead(503, headers).end(JSON.stringify(api.unavailable(error.message)))
+    }
+    // A client that has given up may have sent a later request to another peer.
+    const answering = waiting.then(() => request.socket.destroyed || api.onRequest(request, response), refuse)
+    answering.catch(broker.clock.tasks.reporting('answer a request'))
+  }
   const { certificate } = access
   const options = { ...httpTimeouts, ...api.options }
   const server =

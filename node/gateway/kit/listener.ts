@@ -11,7 +11,7 @@ import type { Access } from '../access.ts'
 import type { Broker, Timer } from '../contract.ts'
 import { Served } from '../served.ts'
 import { PeerBudget } from './budget.ts'
-import { ClientConnection, type Conversation, closingReason } from './connection.ts'
+import { ClientConnection, type Conversation, closingReason, minorityReason } from './connection.ts'
 import type { Logins } from './login.ts'
 import { Pending } from './pending.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
@@ -57,6 +57,7 @@ export class Listener {
   readonly #renewal: Timer
   readonly #unnamed = new Set<ClientConnection>()
   readonly #leaving: Pending
+  readonly #unwatch: () => void
   #port: { server: Server; destroySockets(): void } | undefined
   #onEmpty: (() => void) | undefined
   #closing: Promise<void> | undefined
@@ -72,6 +73,9 @@ export class Listener {
     this.#renewal = clock.every(limits.clientRenewMs, () => this.#each((each) => each.renew(clock.now())))
     access.logins.onChange(() => this.#each((each) => each.checkLogin()))
     broker.dismissals.add(this.#dismiss)
+    this.#unwatch = broker.view.watch((change) =>
+      this.#each((each) => (change === 'lost' ? each.force(minorityReason) : each.outbox.announceRoom())),
+    )
   }
 
   /** Opens the port. Closes the listener and throws `ListenFailed` if that fails. */
@@ -113,7 +117,8 @@ export class Listener {
     }
     const connection = new ClientConnection(parts, converse)
     this.#connections.add(connection)
-    if (refusesInDrain ? this.#closing !== undefined : !broker.dismissals.has(this.#dismiss)) connection.destroy()
+    const isLeaving = refusesInDrain ? this.#closing !== undefined : !broker.dismissals.has(this.#dismiss)
+    if (isLeaving || broker.view.isLost) connection.destroy()
   }
 
   /** Notifies all clients, and waits briefly for them to disconnect. */
@@ -126,6 +131,7 @@ export class Listener {
     const { access, broker } = this.#options
     const { clock } = broker
     this.#renewal.cancel()
+    this.#unwatch()
     broker.pressure.listeners.delete(this.#onPressure)
     this.#served.close()
     access.close()

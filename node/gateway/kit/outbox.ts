@@ -1,6 +1,6 @@
 /** Buffers the output for one client, so that the bytes from one turn of the event loop are sent in one write. */
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../contract.ts'
+import type { Broker, Clock } from '../contract.ts'
 import type { Budget } from './budget.ts'
 import { ByteWriter } from './bytes.ts'
 import type { ByteStream } from './stream.ts'
@@ -9,6 +9,7 @@ export interface OutboxParts {
   stream: ByteStream
   clock: Clock
   budget: Budget
+  view: Pick<Broker['view'], 'isFresh'>
   /** Called when `isFull` may have become false. */
   onRoom(): void
 }
@@ -39,9 +40,9 @@ export class Outbox {
     this.#parts = parts
   }
 
-  /** Whether deliveries to the client must pause. `onRoom` is called when they can resume. */
+  /** Whether deliveries must pause, also while the view is not fresh. `onRoom` is called when they can resume. */
   get isFull(): boolean {
-    const isFull = !this.#parts.budget.hasRoomToSend(this.writer.size)
+    const isFull = !this.#parts.budget.hasRoomToSend(this.writer.size) || !this.#parts.view.isFresh
     this.#isRoomAwaited ||= isFull
     return isFull
   }

@@ -106,6 +106,7 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
   const webSockets = new WebSockets({ broker, access, served }, messageBytesMax)
   return serveHttpApi({
     ...{ broker, access, served, onRequest },
+    unavailable: (reason) => ({ reason }),
     connectionsMax: limits.clientConnectionsMax,
     // A client certificate is optional, because clients without one log in with a password.
     options: { shouldUpgradeCallback, requestCert: access.certificate?.ca !== undefined, rejectUnauthorized: false },

@@ -115,7 +115,7 @@ async function skipAll(topics: readonly Topic[], to: Position): Promise<void> {
 
 async function allTopicsIn(call: Call): Promise<Topic[]> {
   const scope = call.broker.enter(anybody, await administeredNamespace(call))
-  await call.broker.catalog.refresh()
+  await call.broker.view.refresh()
   return scope.logs.list().flatMap((log) => topicsIn(scope, log))
 }
 

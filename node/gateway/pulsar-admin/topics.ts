@@ -126,7 +126,7 @@ export const namespaceTopicRoutes: Routes = {
 export async function logIn(call: Call, domain: string): Promise<{ scope: Scope; log: BrokerLog }> {
   const scope = call.broker.enter(anybody, await administeredNamespace(call))
   const name = nameIn(call, domain)
-  if (scope.logs.idOf(name.log) === undefined) await call.broker.catalog.refresh()
+  if (scope.logs.idOf(name.log) === undefined) await call.broker.view.lookUp()
   return { scope, log: scope.logs.find(name.log, 'see') ?? refuse(404, `Topic ${name.full} not found`) }
 }
 

@@ -145,7 +145,7 @@ export class Topics {
     const split = splitPartition(name.log)
     const whole = split && scope.logs.idOf(split.base) !== undefined && scope.logs.find(split.base, right)
     if (whole ? split.partition < whole.partitions : scope.logs.find(name.log, right) !== undefined) return scope
-    await this.#broker.catalog.refresh()
+    await this.#broker.view.lookUp()
     await this.requireNamespace(name.namespace)
     return scope
   }

@@ -70,6 +70,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   app.decorateRequest('caller')
   app.addHook('onRequest', async (request) => {
     const { raw, method, routeOptions } = request
+    await broker.view.fresh()
     request.caller = await callerOf(access, broker, raw)
     served
       .connectionOf(raw, access.isOpen ? undefined : request.caller.user.name)
@@ -156,6 +157,7 @@ function failureOf(error: unknown): { status: number; error: string; reason: str
   if (error instanceof ZodError) return { status: 400, error: 'bad_request', reason: z.prettifyError(error) }
   if (isError(error, 'ApiFailed') && error.data.status === 429)
     return { status: 429, error: 'too_many_requests', reason: error.message }
+  if (isError(error, 'NoMajority')) return { status: 503, error: 'service_unavailable', reason: error.message }
   const { statusCode } = error as { statusCode?: number }
   const { code, message: reason } = amqpErrorOf(error)
   if (code === 'NOT_FOUND') return { status: 404, error: 'Object Not Found', reason }

@@ -60,7 +60,15 @@ export async function serveSchemaRegistry({
     served.close()
     access.close()
   }
-  return serveHttpApi({ broker, access, served, onRequest, connectionsMax: limits.schemaRegistryConnectionsMax, close })
+  return serveHttpApi({
+    unavailable: (message) => ({ error_code: 50_003, message }),
+    broker,
+    access,
+    served,
+    onRequest,
+    connectionsMax: limits.schemaRegistryConnectionsMax,
+    close,
+  })
 }
 
 const mediaTypes = ['vnd.schemaregistry.v1+json', 'vnd.schemaregistry+json', 'json'].map(

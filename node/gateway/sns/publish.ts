@@ -76,7 +76,7 @@ async function publishAll(
   messages: readonly Message[],
 ): Promise<(PublishedIds | SnsError)[]> {
   const { published, place, broker } = call
-  const [{ attributes, createdMs }, subscriptions] = [await topic.get(), await subscriptionsOf(topic)]
+  const { attributes, createdMs } = await topic.get()
   const timestamp = new Date(broker.clock.now()).toISOString()
   // A consumer may dispatch on the ARN that the publisher uses, which can still have the account at Amazon.
   const topicArn = textIn(call.input, 'TopicArn') ?? textIn(call.input, 'TargetArn') ?? topic.arn
@@ -89,14 +89,17 @@ async function publishAll(
     const ids = { MessageId: randomUUID(), ...(topic.isFifo && { SequenceNumber: nextSequence() }) }
     return { ids, dedupKey, notification: new Notification({ ...message, ids, dedupKey }, origin) }
   })
-  // All filters run before the first send, so that a refused request reaches no queue.
-  const work = filterWork()
-  for (const { notification } of planned) notification?.choose(subscriptions, work)
-  const failures = await fanOut(
-    call,
-    subscriptions,
-    planned.flatMap(({ notification }) => notification ?? []),
-  )
+  const notifications = planned.flatMap(({ notification }) => notification ?? [])
+  const failures = new Map<Notification, SnsError>()
+  const served = new Set<string>()
+  await broker.view.route(async () => {
+    const subscriptions = (await subscriptionsOf(topic)).filter(({ id }) => !served.has(id))
+    for (const { id } of subscriptions) served.add(id)
+    // All filters run before the first send, so that a refused request reaches no queue.
+    const work = filterWork()
+    for (const notification of notifications) notification.choose(subscriptions, work)
+    for (const failure of await fanOut(call, subscriptions, notifications)) failures.set(...failure)
+  })
   return planned.map(({ ids, dedupKey, notification }) => {
     const failure = notification && failures.get(notification)
     if (failure !== undefined || dedupKey === undefined) return failure ?? ids

@@ -72,6 +72,7 @@ export class SnsService {
       const act = actions.get(action)
       if (act === undefined) throw unsupported(action)
       onAction(action)
+      if (!/^(Get|List|Publish)/.test(action)) await this.#shared.broker.view.current()
       return { status: 200, body: answerOf(action, await act({ ...this.#shared, ...caller, input }), requestId) }
     } catch (error) {
       const failure = snsErrorOf(error, action === 'CreateTopic' ? 'TopicLimitExceeded' : undefined)

@@ -44,3 +44,8 @@ export const actions: ReadonlyMap<string, Action> = new Map(
     UntagQueue: untagQueue,
   }),
 )
+
+/** Whether the action reads a queue's settings in order to change them. */
+export function changesSettings(action: string): boolean {
+  return /^(Add|Cancel|Create|DeleteQueue|Remove|Set|Start|Tag|Untag)/.test(action)
+}

@@ -85,6 +85,7 @@ export class Queues {
   readonly #parsed = new Map<string, { text: string; settings: Settings }>()
   readonly #writes = new Map<string, Promise<void>>()
   readonly clock: Clock
+  readonly view: Broker['view']
   readonly unmet: Broker['unmet']
   /** Recent send responses, by deduplication id. */
   readonly sends: RecentAnswers<SentIds>
@@ -101,6 +102,7 @@ export class Queues {
     this.#registry.expect(tagsEntry, texts)
     this.unmet = broker.unmet
     this.clock = broker.clock
+    this.view = broker.view
     this.sends = new RecentAnswers(broker.clock)
     this.attempts = new RecentAnswers(broker.clock)
     this.moves = new MoveEntries(broker.queueRegistry)
@@ -154,7 +156,7 @@ export class Queues {
     if (known !== undefined) {
       if (this.#difference(name, asked) === undefined) return
       // Another peer may be creating the queue at this moment, and its attributes may still be on their way.
-      await this.#catalog.refresh()
+      await this.#broker.view.refresh()
       const other = this.#difference(name, asked)
       if (other === undefined) return
       throw existsWithOther(other)
@@ -354,7 +356,7 @@ export class Queues {
     if (!isTopicName(name) || isOwn(name)) return false
     // Fetch the latest registry entries first. This peer may have heard of a new queue, but not yet have received the
     // queue's attributes.
-    if (!this.#handles.has(name) || !this.#catalog.has(name)) await this.#catalog.refresh()
+    if (!this.#handles.has(name) || !this.#catalog.has(name)) await this.#broker.view.lookUp()
     return this.#catalog.has(name)
   }
 

@@ -36,17 +36,18 @@ export async function receiveMessage(call: Call): Promise<object> {
   const returnAll = () => {
     for (const record of records) record.returnUnused()
   }
-  if (signal.aborted) {
-    returnAll()
-    return {}
-  }
   try {
+    if (records.length > 0) await queues.view.fresh()
     // Check again, because the user may have lost the permission while the request waited.
     requireRight(call, queue.name)
     for (const { headers } of records) requireSubject(call, queue, headers)
   } catch (error) {
     returnAll()
     throw error
+  }
+  if (signal.aborted) {
+    returnAll()
+    return {}
   }
   if (records.length > 0) signal.addEventListener('abort', returnAll)
   const receivedAt = queues.clock.now()

@@ -14,7 +14,7 @@ import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { Served } from '../served.ts'
 import type { SnsService } from '../sns/service.ts'
-import { actions } from './actions.ts'
+import { actions, changesSettings } from './actions.ts'
 import { BodyReader, discard } from './body.ts'
 import type { Call } from './call.ts'
 import { SqsError, sqsErrorOf, unknownAction } from './error.ts'
@@ -128,6 +128,7 @@ async function serve(core: Core, request: IncomingMessage, response: ServerRespo
   try {
     if (request.method !== 'POST' && request.method !== 'GET')
       throw new SqsError('UnknownOperationException', 'SQS accepts only GET and POST requests.')
+    await core.queues.view.fresh()
     const admitted = { ...(await authenticate(core, request)), requestId, response }
     if (protocol !== json && isForSns(request, admitted.body)) {
       const answered = await answerSns(core, request, admitted)
@@ -198,6 +199,7 @@ async function answer(
   if (act === undefined) throw unknownAction(action)
   const connection = core.served.connectionOf(request, user === anybody ? undefined : user.name)
   connection.did(action)
+  if (changesSettings(action)) await core.queues.view.current()
   const waits = action === 'ReceiveMessage'
   if (waits) connection.wait(1)
   let signal: AbortSignal | undefined

@@ -19,7 +19,7 @@ import type { Routing } from '../routing/routing.ts'
 import { bindingEntries, bindingPrefixOf, type CheckedBinding, storedBinding } from './entries.ts'
 import { forward } from './forward.ts'
 
-export interface LogBindingsOptions extends Pick<LogsOptions, 'registry' | 'members' | 'tell'> {
+export interface LogBindingsOptions extends Pick<LogsOptions, 'registry' | 'members' | 'tell' | 'view'> {
   me: PeerId
   logs: LogContext & Pick<Peer, 'log'>
   routing: Pick<Routing, 'prepare' | 'deletedAt' | 'sendTo'>
@@ -72,7 +72,8 @@ export class LogBindings {
   }
 
   async unbind(log: LogEntry, destination: Destination): Promise<void> {
-    const { registry, tell } = this.#options
+    const { registry, tell, view } = this.#options
+    await view.current()
     const binding = this.#read(entryOf(log, destination))
     if (binding === undefined) return
     await tell(await registry.put(binding.entry, ''))

@@ -3,6 +3,7 @@ import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
+import type { View } from '../../cluster/registry/view.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Host } from '../../network/host/host.ts'
 import type { RoundTrips } from '../../network/host/round-trips.ts'
@@ -21,6 +22,7 @@ export interface LogsOptions
   /** The interval between disk syncs. If it is above 0, a power failure can lose acknowledged batches. */
   syncEveryMs: number
   registry: Registry
+  view: View
   topicRegistry: TopicRegistry
   topics: Topics
   claims: Claims

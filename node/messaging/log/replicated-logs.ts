@@ -119,7 +119,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     this.leaders = new Leaders(this, options.presence)
     this.calls = new LeaderCalls(this, options)
     this.blocks = new Blocks(this)
-    this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.tell))
+    this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.view))
     this.run = Math.floor(clock.now())
     this.copies = new Copies(this, options.members)
     this.placements = new Placements(options)
@@ -162,7 +162,9 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
 
   /** Rejects with `InvalidOption`. */
   async configure(entry: LogEntry, change: LogChange, codec: CodecName): Promise<void> {
-    const { topicRegistry } = this.#options
+    const { topicRegistry, view } = this.#options
+    const waiting = view.current()
+    if (waiting !== undefined) await waiting
     const name = settingsNameOf(entry)
     await topicRegistry.configure(name, changedKeeping(topicRegistry.settings(name), change, codec))
   }

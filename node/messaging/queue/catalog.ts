@@ -21,7 +21,7 @@ import type { RuleKeepingOptions } from './rule-keeping.ts'
 import { type Rules, storedRules } from './rules.ts'
 import { storedOptions } from './settings.ts'
 
-export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'firstSync'> {
+export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'view'> {
   registry: QueueRegistry
   /** A monotonic clock. */
   clock: Clock
@@ -29,8 +29,6 @@ export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'f
   isOpened(queue: TopicName): boolean
   /** Returns the topics of the cluster, and the queues that are open on this peer. */
   known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
-  /** Fetches the latest registry entries from this peer's friends. Having no friends is not an error. */
-  refreshRegistry(): Promise<void>
   /** See `Reach`. Increase `changes` when the result changes. */
   isInformed(): boolean
   onRules(queue: TopicName): void
@@ -49,8 +47,6 @@ const pausedEntry = 'paused'
  * entry.
  */
 const declaringEntries = [rulesEntry, 'amqp', 'sqs']
-/** The minimum interval between registry syncs, so that lookups of many unknown names cannot flood the friends. */
-const refreshMs = 250
 
 export class Catalog {
   /** A counter that increases whenever a queue is declared or changed. */
@@ -62,34 +58,12 @@ export class Catalog {
   readonly #writes = new Map<TopicName, Promise<void>>()
   /** Saves a lookup for each delivery of all other queues. */
   readonly #everPaused: Set<TopicName>
-  #refreshing: Promise<void> | undefined
-  #askedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: CatalogOptions) {
     this.#options = options
     options.registry.expect(rulesEntry, storedRules)
     options.registry.expect(optionsEntry, storedOptions)
     this.#everPaused = new Set(options.registry.names(pausedEntry))
-  }
-
-  /**
-   * Fetches the latest registry entries from friends. Call this before reporting that a queue does not exist. Returns
-   * undefined, and fetches nothing, if a fetch has just completed.
-   */
-  refresh(): Promise<void> | undefined {
-    const { clock, refreshRegistry } = this.#options
-    if (clock.now() - this.#askedAt < refreshMs) return this.#refreshing
-    this.#askedAt = clock.now()
-    const refreshing: Promise<void> = refreshRegistry().finally(() => {
-      if (this.#refreshing === refreshing) this.#refreshing = undefined
-    })
-    this.#refreshing = refreshing
-    return refreshing
-  }
-
-  /** Resolves when a new peer has the rules and bindings of the cluster. Undefined if there is nothing to wait for. */
-  get loading(): Promise<void> | undefined {
-    return this.#options.firstSync.pending
   }
 
   /** Whether the kind of the queue is decided. Sending to a queue leaves that to the first client that opens it. */
@@ -251,7 +225,7 @@ export class Catalog {
   async addRules(queue: TopicName): Promise<void> {
     if (this.#missingRules(queue) === undefined) return
     // Fetch the latest registry entries first, because the queue may have been deleted while this peer was offline.
-    await this.refresh()
+    await this.#options.view.refresh()
     await this.changeRules(queue, () => this.#missingRules(queue))
   }
 

@@ -69,7 +69,8 @@ export class Engines {
   }
 
   async setDefault(namespace: string, engine: QueueEngineName | undefined): Promise<void> {
-    const { registry, tell } = this.#options
+    const { registry, tell, view } = this.#options
+    await view.current()
     if (engine === 'log') this.#requireSupport()
     if (engine !== this.defaultOf(namespace))
       await tell(await registry.put(prefix + encodeURIComponent(namespace), engine ?? ''))
@@ -113,7 +114,7 @@ export class Engines {
   /** Creates a queue on a log for an application. Rejects with `InvalidOption` or `NoMajority`. */
   create(name: TopicName, wanted: Wanted, asked: GroupChange): Promise<void> {
     return this.inTurn(name, async () => {
-      await this.#options.refreshRegistry()
+      await (this.#options.view.current() ?? this.#options.refreshRegistry())
       if (!this.needsLog(name, wanted)) return
       if (this.#catalog.has(name))
         throw invalidOption(

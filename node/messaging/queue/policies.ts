@@ -47,6 +47,7 @@ const prefixes = ['policy/', 'special-policy/']
 
 export const policyKinds: EntryKind[] = prefixes.map((prefix) => ({
   prefix,
+  isRouting: true,
   isRemoval: (value) => value === '',
   problemOf: (_, value) => (value === '' || parseValue(storedPolicy, value) !== undefined ? undefined : invalidValue),
 }))

@@ -60,7 +60,7 @@ import {
   type RedriveOptions,
 } from './settings.ts'
 
-export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'earlySends'> {
+export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'heldSends' | 'view'> {
   name: TopicName
   codec: Codec
   engines: Pick<Engines, 'moveListeners' | 'pending' | 'migrate' | 'senderTo'>
@@ -165,7 +165,7 @@ export class PublicQueue<T> implements Queue<T> {
     try {
       const result = await act(backend)
       if (isFinal?.(result)) return result
-      if (this.#parts.earlySends.isFetching) await this.#parts.earlySends.fetched()
+      if (this.#parts.heldSends.isFetching) await this.#parts.heldSends.fetched()
       if (this.#parts.findLog() === undefined) return result
     } catch (error) {
       if (this.#parts.findLog() === undefined) throw error
@@ -175,7 +175,7 @@ export class PublicQueue<T> implements Queue<T> {
 
   send(value: T, options: SendOptions = {}): Promise<Receipt> {
     const { rules, clock } = this.#parts
-    const sending = this.#send(value, options, 0)
+    const sending = this.#send(value, options, undefined)
     if (!rules.intake.firstSends.mustReport(this.name, clock.now())) return sending
     return sending.then((receipt) => {
       rules.intake.onSent(this.name)
@@ -183,15 +183,16 @@ export class PublicQueue<T> implements Queue<T> {
     })
   }
 
-  async #send(value: T, options: SendOptions, heldMs: number): Promise<Receipt> {
-    const { codec, rules, earlySends, isFifo, engines, topics } = this.#parts
+  /** `heldMs` is undefined until the message has passed `HeldSends`. */
+  async #send(value: T, options: SendOptions, heldMs: number | undefined): Promise<Receipt> {
+    const { codec, rules, heldSends, isFifo, engines, topics } = this.#parts
     const asked = checkSendOptions(options, isFifo)
     const { groupId, headers, confirm, timeoutMs } = asked
-    if (earlySends.mustHold(options)) return this.#sendLater(value, options)
+    if (heldMs === undefined && heldSends.mustHold(options)) return this.#sendLater(value, options)
     const preparing = this.#prepare({ mayRecreate: true })
     if (preparing !== undefined) {
       const [copy, own] = [copyOf(codec, value), { ...options, headers: { ...headers } }]
-      return preparing.then(() => this.#send(copy, own, heldMs))
+      return preparing.then(() => this.#send(copy, own, heldMs ?? 0))
     }
     const settings = {
       // An application may resend a dead letter together with all of its headers. Remove the headers that apply only to
@@ -218,12 +219,12 @@ export class PublicQueue<T> implements Queue<T> {
 
   /** Copies the value and the options, because the application may change them while the message is held. */
   #sendLater(value: T, options: SendOptions): Promise<Receipt> {
-    const { codec, earlySends } = this.#parts
+    const { codec, heldSends } = this.#parts
     const bytes = new Uint8Array(codec.encode(value))
     const copy = codec.decode(bytes) as T
     const own = { ...options, headers: { ...options.headers } }
     const asked = confirmOptionsOf(options, undefined)
-    return earlySends.hold(bytes.length, asked, (timeoutMs, heldMs) => this.#send(copy, { ...own, timeoutMs }, heldMs))
+    return heldSends.hold(bytes.length, asked, (timeoutMs, heldMs) => this.#send(copy, { ...own, timeoutMs }, heldMs))
   }
 
   /**
@@ -283,7 +284,7 @@ export class PublicQueue<T> implements Queue<T> {
 
   #settleLater(receipt: string): Settling {
     const found = async () => {
-      await this.#parts.rules.catalog.refresh()
+      await this.#parts.view.lookUp()
       return this.#parts.findLog()?.byReceipt(receipt) ?? Promise.reject(this.#notIssued(receipt))
     }
     return {
@@ -430,9 +431,11 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   async configure(change: QueueRulesChange = {}): Promise<QueueRules> {
+    const { view } = this.#parts
     const { catalog } = this.#parts.rules
+    if (Object.keys(change ?? {}).length > 0) await view.current()
     // Open the queue first. Only a peer that has the queue open applies the new rules to the queue's group.
-    await Promise.all([this.#use((backend) => backend.open()), catalog.refresh()])
+    await Promise.all([this.#use((backend) => backend.open()), view.refresh()])
     await catalog.changeRules(this.name, (own = noRules) => changedRules(own, change))
     if (change.paused !== undefined) await catalog.setPaused(this.name, change.paused === true)
     return publicRulesOf(catalog.rulesOf(this.name) ?? noRules, catalog.isPaused(this.name))

@@ -26,9 +26,9 @@ import { rulesWith } from './asked-rules.ts'
 import type { LogBackend, LogEngine } from './backend.ts'
 import { ClassicQueue, type OpenQueue, sharesOf } from './classic/classic.ts'
 import { Receiver } from './classic/receiver.ts'
-import type { EarlySends } from './early-sends.ts'
 import { Engines } from './engines.ts'
 import { attributesOf } from './headers.ts'
+import type { HeldSends } from './held-sends.ts'
 import { type Bindings, browseMax, PublicQueue } from './queue.ts'
 import { isFrom, type RedriveParts, redrive } from './redrive.ts'
 import { RuleKeeping, type RuleKeepingOptions } from './rule-keeping.ts'
@@ -38,7 +38,7 @@ import { checkIds, checkMax, checkQueueOptions, defaultSettingsOf } from './sett
 export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   topics: Topics
   bindings: Bindings
-  earlySends: EarlySends
+  heldSends: HeldSends
   isTemporary(name: string): boolean
   logEngine(): LogEngine
 }
@@ -159,7 +159,7 @@ export class Queues {
     // Store `reject-publish` as a rule, even if the queue has no rules yet. Senders need this setting, but they do not
     // open the queue's group, so they can see only the queue's rules.
     const needsRules = asked.overflow === 'reject-publish' && catalog.ownRulesOf(name) === undefined
-    if (needsRules) await Promise.all([this.memberOf(name)?.open(), catalog.refresh()])
+    if (needsRules) await Promise.all([this.memberOf(name)?.open(), this.#options.view.refresh()])
     const hasRules = needsRules ? catalog.has(name) : catalog.ownRulesOf(name) !== undefined
     if (!hasRules) return this.rules.applyPolicyTo(name)
     await catalog.changeRules(name, (own = noRules) => {
@@ -283,7 +283,8 @@ export class Queues {
       clock,
       bindings,
       rules: this.rules,
-      earlySends: this.#options.earlySends,
+      heldSends: this.#options.heldSends,
+      view: this.#options.view,
       original: this.#original,
       engines,
       isFifo: wanted.isFifo,

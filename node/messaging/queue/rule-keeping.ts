@@ -18,10 +18,10 @@ import { forwardingQueue } from '../../base/wire/namespace.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
-import type { FirstSync } from '../../cluster/registry/first-sync.ts'
 import { type QueueRegistry, queueSettingOf } from '../../cluster/registry/queues.ts'
 import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import { deletionOf } from '../../cluster/registry/topics.ts'
+import type { View } from '../../cluster/registry/view.ts'
 import { controlOf } from '../group/control-topic.ts'
 import type { Groups } from '../group/groups.ts'
 import type { Member } from '../group/member.ts'
@@ -56,7 +56,7 @@ export interface RuleKeepingOptions extends Pick<RegistrySync, 'tell'> {
   random: Random
   isHere(peer: PeerId): boolean
   refreshRegistry(): Promise<void>
-  firstSync: FirstSync
+  view: View
   onDead: IntakeOptions['onDead']
   /**
    * Called when this peer has messages in the forwarding queue. These messages are dead letters from peers of version
@@ -168,8 +168,8 @@ export class RuleKeeping {
     policy: Policy | undefined,
     isOperator = policy?.isOperator,
   ): Promise<void> {
-    const { policies, queues } = this.#options
-    await this.catalog.refresh()
+    const { policies, queues, view } = this.#options
+    await (view.current() ?? view.refresh())
     const before = new Map(this.catalog.declared().map((queue) => [queue, this.catalog.rulesOf(queue)]))
     await policies.write({ namespace, name, isOperator }, policy)
     for (const queue of this.catalog.names().filter((each) => !before.has(each))) {

@@ -22,7 +22,12 @@ export interface SoleConsumersOptions extends Pick<RuleKeepingOptions, 'me' | 'r
 const prefix = 'consumer/'
 const taken = 'sole'
 
-export const soleConsumerKind: EntryKind = { prefix, isRemoval: (value) => value === '', isTemporary: () => true }
+export const soleConsumerKind: EntryKind = {
+  prefix,
+  needsNoMajority: true,
+  isRemoval: (value) => value === '',
+  isTemporary: () => true,
+}
 
 export class SoleConsumers {
   readonly #options: SoleConsumersOptions

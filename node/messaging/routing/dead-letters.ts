@@ -15,6 +15,7 @@ import type { RecordInput } from '../../base/wire/body.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { setBounded } from '../../base/wire/maps.ts'
 import { forwardingQueue, nameOf, namespaceOf } from '../../base/wire/namespace.ts'
+import type { View } from '../../cluster/registry/view.ts'
 import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
 import { headersWithoutTimes } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
@@ -25,6 +26,7 @@ import { exchangeDelayMsOf } from './delay.ts'
 import type { Address, Routing } from './routing.ts'
 
 export interface DeadLettersOptions {
+  view: View
   topics: Topics
   queues: Queues
   routing: Routing
@@ -37,6 +39,22 @@ interface Source {
   readonly topic: TopicName
   readonly settings: GroupSettings
   readonly rules: Rules | undefined
+}
+
+/** A dead letter with the headers that its destinations get. */
+interface Dead {
+  readonly queue: string
+  readonly rules: Rules
+  readonly letter: Letter
+}
+
+interface Progress {
+  /** The durable destinations that have taken the dead letter. */
+  readonly done: string[]
+  /** Whether temporary queues have had their copies. */
+  isRetry: boolean
+  hasDestination: boolean
+  reached?: Address['earlier']
 }
 
 const forwardedAtOnce = 100
@@ -91,9 +109,9 @@ export class DeadLetters {
   async send(queue: string, rules: Rules, letter: Letter, reason: DeadReason): Promise<void> {
     const route = deadLetterRouteOf(rules)
     if (route === undefined || (route.onlyPersistent && letter.headers[jmsHeaders.isTransient] !== undefined)) return
-    const { queues, routing } = this.#options
+    const { view } = this.#options
     // Fetch the latest registry once, because a peer that has just started may not know the bindings yet.
-    this.#registryFetched ??= Promise.resolve(queues.rules.catalog.refresh())
+    this.#registryFetched ??= Promise.resolve(view.refresh())
     await this.#registryFetched
     const name = rules.name ?? nameOf(queue)
     const routes = route.route === undefined ? routesOf(name, letter.headers) : [route.route]
@@ -105,47 +123,51 @@ export class DeadLetters {
       [deadLetterHeaders.topic]: queue,
       [deathsHeader]: this.#historyOf(name, letter.headers, reason),
     }
+    const dead = { queue, rules, letter: { ...letter, headers } }
     const address = { exchange, namespace: namespaceOf(queue), routes }
-    const delayMs = exchangeDelayMsOf(headers)
-    const { delayed = [], ...found } = routing.route(address, headers, delayMs > 0)
     const index = letter.headers[deadLetterHeaders.index]
     const key = `${queue} ${letter.headers[deadLetterHeaders.feed]} ${index}`
-    const reached = this.#reached.get(key)
-    // Ignore failures of temporary queues, because a full temporary queue is meant to drop the dead letter.
-    const others = Promise.allSettled(
-      reached
-        ? []
-        : (found.sendToOthers?.(new Uint8Array(letter.value), { headers })?.filter((sent) => sent !== 'stored') ?? []),
-    )
-    const targets = [...found.queues].filter((target) => !isCycle(headers, queues.rules.catalog.nameOf(target)))
-    const isReplicated = queues.engines.logs.has(queue as TopicName)
-    // As in RabbitMQ, the rule applies only to a quorum queue that refuses messages when it is full.
-    const mustArrive = rules.keepsDeadLetters === true && isRefusing(rules)
-    if (mustArrive && targets.length + delayed.length === 0 && found.sendToOthers === undefined) {
-      const message = `no queue takes the dead letters of ${name}, so they stay there`
-      throw new GrapevineError('NoExchange', message, { exchange: exchange ?? '' })
+    const earlier = this.#reached.get(key)
+    const progress: Progress = { done: [...(earlier ?? [])], isRetry: earlier !== undefined, hasDestination: false }
+    try {
+      await view.route(() => this.#sendToAll(dead, address, progress))
+      this.#reached.delete(key)
+    } catch (error) {
+      if (index !== undefined && progress.hasDestination)
+        setBounded(this.#reached, key, progress.done, limits.queuePartlyDeadMax)
+      throw error
     }
-    const how = { isReplicated, isForced: !mustArrive }
-    const done = [...(reached ?? [])]
-    const append = (target: TopicName) =>
-      this.#append(target, { ...letter, headers }, how).then(() => done.push(target))
+    if (progress.hasDestination || !mustArrive(rules)) return
+    const message = `no queue takes the dead letters of ${name}, so they stay there`
+    throw new GrapevineError('NoExchange', message, { exchange: exchange ?? '' })
+  }
+
+  async #sendToAll({ queue, rules, letter }: Dead, address: Address, progress: Progress): Promise<void> {
+    const { queues, routing } = this.#options
+    const [{ headers }, { done }] = [letter, progress]
+    const delayMs = exchangeDelayMsOf(headers)
+    const { delayed = [], ...found } = routing.route({ ...address, earlier: progress.reached }, headers, delayMs > 0)
+    // Ignore failures of temporary queues, because a full temporary queue is meant to drop the dead letter.
+    const sendToOthers = progress.isRetry ? undefined : found.sendToOthers
+    const others = sendToOthers?.(new Uint8Array(letter.value), { headers }).filter((sent) => sent !== 'stored') ?? []
+    const targets = [...found.queues].filter((target) => !isCycle(headers, queues.rules.catalog.nameOf(target)))
+    progress.reached = found.reached
+    progress.hasDestination ||= targets.length + delayed.length > 0 || found.sendToOthers !== undefined
+    // Without an exchange, a second routing would name the same temporary queue again.
+    progress.isRetry ||= found.reached === undefined && found.sendToOthers !== undefined
+    const how = { isReplicated: queues.engines.logs.has(queue as TopicName), isForced: !mustArrive(rules) }
+    const append = (target: TopicName) => this.#append(target, letter, how).then(() => done.push(target))
     // An exchange and a queue can have the same name.
     const markOf = (target: TopicName) => `exchange ${target}`
     const delay = (target: TopicName) =>
-      this.#options
-        .delay({ ...address, exchange: target }, { ...letter, headers }, delayMs)
-        .then(() => done.push(markOf(target)))
+      this.#options.delay({ ...address, exchange: target }, letter, delayMs).then(() => done.push(markOf(target)))
     const results = await Promise.allSettled([
-      others,
+      Promise.allSettled(others),
       ...targets.filter((target) => !done.includes(target)).map(append),
       ...delayed.filter((target) => !done.includes(markOf(target))).map(delay),
     ])
     const failed = results.find((result) => result.status === 'rejected')
-    this.#reached.delete(key)
-    if (failed === undefined) return
-    if (index !== undefined && (done.length > 0 || found.sendToOthers))
-      setBounded(this.#reached, key, done, limits.queuePartlyDeadMax)
-    throw failed.reason
+    if (failed !== undefined) throw failed.reason
   }
 
   /** Starts to route the dead letters that peers of version 0.1.0 put into the queue `amqp-dead-letters`. */
@@ -173,7 +195,7 @@ export class DeadLetters {
   async #forwardOne({ value, key, headers }: Letter): Promise<boolean> {
     const { catalog } = this.#options.queues.rules
     const queue = (headers[deadLetterHeaders.topic] ?? '') as TopicName
-    if (!catalog.isDeclared(queue)) await catalog.refresh()
+    if (!catalog.isDeclared(queue)) await this.#options.view.refresh()
     const rules = catalog.rulesOf(queue)
     if (rules === undefined) return !catalog.isDeclared(queue)
     await this.send(queue, rules, { value, key, headers }, headers[deadLetterHeaders.reason] as DeadReason)
@@ -198,6 +220,11 @@ export class DeadLetters {
       time: Math.floor(this.#options.clock.now()),
     })
   }
+}
+
+/** As in RabbitMQ, the rule applies only to a quorum queue that refuses messages when it is full. */
+function mustArrive(rules: Rules): boolean {
+  return rules.keepsDeadLetters === true && isRefusing(rules)
 }
 
 /** Returns the headers that record the exchange and the routing keys to which a message was published. */

@@ -73,9 +73,15 @@ const isEmpty = (value: string): boolean => value === ''
 
 export const routingKinds: EntryKind[] = [
   { prefix: goneExchangeEntries, problemOf: (name) => (isName(name) ? undefined : invalidName), isRemoval: () => true },
-  { prefix: exchangeEntries, problemOf: problemOfExchange, deletionsOf: (name) => [`${goneExchangeEntries}${name}`] },
+  {
+    prefix: exchangeEntries,
+    isRouting: true,
+    problemOf: problemOfExchange,
+    deletionsOf: (name) => [`${goneExchangeEntries}${name}`],
+  },
   {
     prefix: bindingEntries,
+    isRouting: true,
     problemOf: problemOfBinding,
     isRemoval: isEmpty,
     deletionsOf: deletionsOfBinding,

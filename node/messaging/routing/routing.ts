@@ -6,8 +6,6 @@
  * Topic and direct exchanges use a trie and a map. The other types examine every binding.
  */
 
-import { GrapevineError } from '../../base/errors.ts'
-import { routingHeaders } from '../../base/message/headers.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import type {
   Exchange,
@@ -17,8 +15,6 @@ import type {
   Headers,
   PeerId,
   PublishOptions,
-  Routed,
-  RouteOptions,
   TopicName,
 } from '../../base/types.ts'
 import { invalidOption } from '../../base/validate.ts'
@@ -28,14 +24,14 @@ import type { Work } from '../../base/wire/work.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
-import { headersOf, headersToResend } from '../queue/headers.ts'
+import type { HeldSends } from '../queue/held-sends.ts'
 import type { Letter } from '../queue/intake.ts'
 import type { Bindings } from '../queue/queue.ts'
 import type { RuleKeeping, RuleKeepingOptions } from '../queue/rule-keeping.ts'
 import type { TemporaryQueue } from '../queue/temporary/queue.ts'
 import { refusedError, type TemporaryQueues } from '../queue/temporary/queues.ts'
 import type { TemporarySendOptions } from '../queue/temporary/shared-queue.ts'
-import { type Codec, codecOf } from '../topic/codec.ts'
+import { codecOf } from '../topic/codec.ts'
 import type { Sender } from '../topic/sender.ts'
 import type { Topics } from '../topic/topics.ts'
 import { AutoDeletion } from './auto-deletion.ts'
@@ -52,20 +48,15 @@ import {
   type PeerDestination,
   printOf,
 } from './entries.ts'
-import {
-  checkBinding,
-  checkExchangeChange,
-  checkExchangeOptions,
-  checkRouteOptions,
-  exchangeConflict,
-  noExchange,
-} from './settings.ts'
-import { RoutingTable } from './table.ts'
+import { Publishing } from './publishing.ts'
+import { checkBinding, checkExchangeChange, checkExchangeOptions, exchangeConflict, noExchange } from './settings.ts'
+import { type Reached, RoutingTable } from './table.ts'
 import { TemporaryBindings } from './temporary-bindings.ts'
 
 export interface RoutingOptions
   extends RegistrySync,
-    Pick<RuleKeepingOptions, 'me' | 'registry' | 'policies' | 'clock' | 'isHere'> {
+    Pick<RuleKeepingOptions, 'me' | 'registry' | 'policies' | 'clock' | 'isHere' | 'view'> {
+  heldSends: HeldSends
   topicRegistry: TopicRegistry
   topics: Topics
   senderTo(queue: TopicName): Sender<Uint8Array>
@@ -92,6 +83,7 @@ export class Routing {
   readonly temporary: TemporaryBindings
   readonly autoDeletion: AutoDeletion
   readonly #existence: Existence
+  readonly #publishing: Publishing
   #known: RoutingTable | undefined
   #registryFetched: Promise<void> | undefined
 
@@ -112,7 +104,9 @@ export class Routing {
       entryOf: (queue, source, asked) => this.#temporaryEntry(queue, source, asked),
       binding: (entry) => this.#table.binding(entry),
       withdraw: (entry) => this.#put(entry, undefined, 0),
+      queues: options.temporary,
     })
+    this.#publishing = new Publishing({ ...options, table: () => this.#table, temporary: this.temporary })
   }
 
   get #table(): RoutingTable {
@@ -170,16 +164,15 @@ export class Routing {
    * Returns the queues that receive a message, without duplicates. Pass the headers in the form in which they are
    * stored.
    */
-  route({ exchange, namespace, routes, work }: Address, headers: Headers, hasDelay = false): Route {
+  route({ exchange, namespace, routes, work, earlier }: Address, headers: Headers, hasDelay = false): Route {
     if (exchange === undefined) return this.#routeByName(namespace, routes)
     const routables = routes.map((route) => ({ route, key: route, headers, work }))
-    const { queues, temporary, delayed } = this.#table.route(exchange, routables, hasDelay)
-    if (temporary.length === 0) return { queues, delayed }
-    return {
-      queues,
-      delayed,
-      sendToOthers: (...sent) => [...this.#sendToTemporary(temporary, ...sent)].map(({ copies }) => copies),
-    }
+    const reached = this.#table.route(exchange, routables, hasDelay, earlier)
+    const { queues, temporary, delayed } = reached
+    if (temporary.length === 0) return { queues, delayed, reached }
+    const sendToOthers: Route['sendToOthers'] = (...sent) =>
+      Array.from(this.temporary.send(reached, ...sent), ({ copies }) => copies)
+    return { queues, delayed, reached, sendToOthers }
   }
 
   #routeByName(namespace: string, routes: readonly string[]): Route {
@@ -216,7 +209,7 @@ export class Routing {
    * `ExchangeConflict`.
    */
   async declare(name: TopicName, settings: ExchangeSettings, flags?: ExchangeFlags): Promise<void> {
-    await this.#meet()
+    await this.#current()
     const has = this.#table.settings(name)
     const conflict = has && exchangeConflict(name, settings, has)
     if (conflict !== undefined) throw conflict
@@ -238,11 +231,12 @@ export class Routing {
     const name = parseTopic(text)
     const { codec, settings } = checkExchangeOptions(options)
     await (settings === undefined ? this.#meet() : this.declare(name, settings))
+    if (settings === undefined && this.#table.settings(name) === undefined) await this.#options.view.barrier()
     if (settings === undefined && this.#table.settings(name) === undefined) throw noExchange(name)
     const itself: Destination = { to: 'exchange', name }
     return {
       name,
-      publish: (value, asked) => this.#publish(name, codecOf(codec), value, asked),
+      publish: (value, asked) => this.#publishing.publish(name, codecOf(codec), value, asked),
       bind: (source, asked) => this.#bind(itself, source, asked),
       unbind: (source, asked) => this.#unbind(itself, source, asked),
       configure: async (change = {}) => this.#setAlternate(name, checkExchangeChange(change).alternate),
@@ -252,6 +246,7 @@ export class Routing {
 
   /** Sets the alternate exchange. `null` removes it, and undefined leaves it unchanged. */
   async #setAlternate(name: TopicName, alternate: string | null | undefined): Promise<ExchangeSettings> {
+    if (alternate !== undefined) await this.#options.view.current()
     const has = this.#table.settings(name)
     if (has === undefined) throw noExchange(name)
     if (alternate === undefined) return { ...has }
@@ -341,7 +336,7 @@ export class Routing {
 
   async #bindingOf(destination: Destination | PeerDestination, source: string, options: TypedBindOptions) {
     const exchange = parseTopic(source)
-    await this.#meet()
+    await this.#current()
     const settings = this.#table.settings(exchange)
     if (settings === undefined) throw noExchange(exchange)
     const binding = checkBinding(settings.type, options)
@@ -349,66 +344,16 @@ export class Routing {
   }
 
   async delete(name: TopicName): Promise<void> {
+    const waiting = this.#options.view.current()
+    if (waiting !== undefined) await waiting
     const settings = this.#options.registry.get(`${exchangeEntries}${name}`)
     const newest = Math.max(settings?.time ?? 0, this.#table.newestTime({ to: 'exchange', name }))
     if (this.#table.settings(name) !== undefined) await this.#put(`${goneExchangeEntries}${name}`, undefined, newest)
   }
 
-  /** A message that does not fit the schema of one queue reaches none of its queues. */
-  async #publish(exchange: TopicName, codec: Codec, value: unknown, options: RouteOptions = {}): Promise<Routed> {
-    const { gate } = this.#options.topics
-    if (gate.required.size === 0) return this.#publishChecked(exchange, codec, value, options)
-    const { route, key } = checkRouteOptions(options)
-    const own = { ...options, headers: { ...options.headers } }
-    const bytes = new Uint8Array(codec.encode(value))
-    const { queues } = this.#table.route(exchange, [{ route, key, headers: own.headers }])
-    const check = () => gate.check([...queues], bytes, own.headers)
-    return gate.pass(exchange, bytes.length, check, () => this.#publishChecked(exchange, codecOf('bytes'), bytes, own))
-  }
-
-  async #publishChecked(exchange: TopicName, codec: Codec, value: unknown, options: RouteOptions): Promise<Routed> {
-    const { route, mandatory, refuseWhenFull, key, sending } = checkRouteOptions(options)
-    const { clock } = this.#options
-    if (this.#table.settings(exchange) === undefined) throw noExchange(exchange)
-    const bytes = codec.encode(value)
-    const found = this.#table.route(exchange, [{ route, key, headers: options.headers ?? {} }])
-    const { groupId, headers: given, confirm, timeoutMs, expiresMs } = sending
-    const common: Record<string, string> = given === undefined ? {} : headersToResend(given, options.priority)
-    common[routingHeaders.exchange] = exchange
-    if (route !== '') common[routingHeaders.route] = route
-    const settings: PublishOptions = {}
-    if (groupId !== undefined) settings.key = groupId
-    if (confirm !== undefined) settings.confirm = confirm
-    if (timeoutMs !== undefined) settings.timeoutMs = timeoutMs
-    const { intake } = this.#options.rules()
-    const wishes = { ...sending, delayMs: options.delayMs }
-    const sent = Array.from(found.queues, (queue) => {
-      const all = { ...settings, headers: { ...common, ...intake.headersFor(queue, wishes) } }
-      if (!refuseWhenFull)
-        return this.#sendToQueue(queue, bytes, all, { isForced: !this.#options.topics.isFull(queue) })
-      // Copy the bytes, because the application may reuse its buffer while we wait for the length check.
-      const letter = { value: new Uint8Array(bytes), headers: all.headers, key: groupId }
-      return {
-        queue,
-        copies: intake.requireRoom(queue, letter).then(() => this.#sendToQueue(queue, letter.value, all).copies),
-      }
-    })
-    if (found.temporary.length > 0) {
-      // Copy the bytes, because temporary queues keep them and the application may reuse its buffer.
-      const kept = bytes === value ? new Uint8Array(bytes) : bytes
-      const headers = { ...common, ...headersOf(sending, clock.now()) }
-      sent.push(...this.#sendToTemporary(found.temporary, kept, { ...settings, headers, expiresMs }))
-    }
-    this.#options.topics.traffic.of('exchange', exchange).onPublished(sent.length, mandatory)
-    if (sent.length > 0) return outcomeOf(exchange, sent)
-    if (!mandatory) return { queues: 0, copies: 0 }
-    const sentence = `no queue is bound to exchange ${exchange} for routing key ${JSON.stringify(route)}, so the message was discarded`
-    throw new GrapevineError('NoRoute', sentence, { exchange, route })
-  }
-
   /** Prepares a destination for the records of a log: creates the queue, or checks that the exchange exists. */
   async prepare({ to, name }: Destination): Promise<void> {
-    await this.#meet()
+    await this.#current()
     if (to === 'exchange' && this.#table.settings(name) === undefined) throw noExchange(name)
     if (to === 'exchange') return
     if (this.#options.temporary().has(name)) throw invalidOption('queue', `is ${name}, which is not a durable queue`)
@@ -421,45 +366,14 @@ export class Routing {
   }
 
   /** Sends a record of a log. Rejects with `QueueTooLong` if the destination is a queue that refuses messages. */
-  async sendTo({ to, name }: Destination, letter: Letter, route: string): Promise<void> {
-    const { value, key, headers } = letter
-    const { intake } = this.#options.rules()
-    if (to === 'exchange') {
-      await this.#publish(name, codecOf('bytes'), value, { route, key, groupId: key, headers })
-      return
-    }
-    const store = async () => {
-      if (intake.mustAdmit(name, undefined)) await intake.requireRoom(name, letter)
-      await this.#sendToQueue(name, value, { key, headers: { ...headers, ...intake.headersFor(name, {}) } }).copies
-    }
-    const { gate } = this.#options.topics
-    await (gate.guards(name) ? gate.pass(name, value.length, () => gate.check([name], value, headers), store) : store())
+  sendTo(destination: Destination, letter: Letter, route: string): Promise<void> {
+    return this.#publishing.sendTo(destination, letter, route)
   }
 
-  #sendToQueue(queue: TopicName, value: Uint8Array, options: PublishOptions, how = { isForced: false }): Sent {
-    const sender = this.#options.senderTo(queue)
-    return { queue, copies: sender.publishWith(value, options, how).then(({ copies }) => copies) }
-  }
-
-  *#sendToTemporary(
-    bindings: readonly Binding[],
-    value: Uint8Array,
-    { key: _, ...options }: PublishOptions & TemporarySendOptions,
-  ): Generator<Sent> {
-    const here = new Set<TemporaryQueue>()
-    const elsewhere = new Map<PeerId, string[]>()
-    for (const binding of bindings) {
-      const peer = binding.name as PeerId
-      const targets = elsewhere.get(peer) ?? []
-      if (peer === this.#options.me) for (const queue of this.temporary.queuesOf(binding)) here.add(queue)
-      else elsewhere.set(peer, [...targets, this.temporary.targetOf(binding)])
-    }
-    for (const queue of here) {
-      const isSent = queue.send(value, options)
-      yield { queue: queue.name, copies: isSent ? Promise.resolve(0) : Promise.reject(refusedError(queue.name)) }
-    }
-    for (const [peer, targets] of elsewhere)
-      yield { queue: `of ${peer}`, copies: this.#options.temporary().sendTo(peer, targets, value, options) }
+  /** Call this before reading the entries on which a change depends. */
+  #current(): Promise<unknown> {
+    const [meeting, { view }] = [this.#meet(), this.#options]
+    return meeting.then(() => view.current())
   }
 
   #meet(): Promise<void> {
@@ -482,10 +396,14 @@ export interface Address {
   readonly routes: readonly string[]
   /** Set while the message can still be refused. */
   readonly work?: Work | undefined
+  /** Set to route a message again. The result then leaves out the destinations that the message has reached. */
+  readonly earlier?: Reached | undefined
 }
 
 export interface Route {
   queues: ReadonlySet<TopicName>
+  /** See `Address.earlier`. Undefined without an exchange. */
+  reached?: Reached
   /** The exchanges that must get the message after its delay. */
   delayed?: readonly TopicName[]
   /**
@@ -496,26 +414,4 @@ export interface Route {
     value: Uint8Array,
     options: PublishOptions & TemporarySendOptions,
   ): readonly (Promise<number> | 'stored')[]
-}
-
-/** A pending send to one queue, or to the temporary queues of one peer. */
-interface Sent {
-  queue: string
-  copies: Promise<number>
-}
-
-async function outcomeOf(exchange: TopicName, sent: readonly Sent[]): Promise<Routed> {
-  const [only] = sent
-  if (sent.length === 1 && only !== undefined) return { queues: 1, copies: await only.copies }
-  const results = await Promise.allSettled(sent.map(({ copies }) => copies))
-  const failed = sent.filter((_, at) => results[at]?.status === 'rejected').map(({ queue }) => queue)
-  const stored = sent.filter((_, at) => results[at]?.status === 'fulfilled').map(({ queue }) => queue)
-  if (failed.length === 0) {
-    const copies = results.map((result) => (result.status === 'fulfilled' ? result.value : 0))
-    return { queues: sent.length, copies: copies.reduce((least, each) => Math.min(least, each)) }
-  }
-  const cause = results.find((result) => result.status === 'rejected')?.reason
-  if (stored.length === 0) throw cause
-  const sentence = `${stored.length} of ${sent.length} queues stored the message, but queue ${failed[0]} did not: ${cause?.message}`
-  throw new GrapevineError('PartlyPublished', sentence, { exchange, stored, failed }, cause)
 }

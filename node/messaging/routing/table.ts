@@ -34,11 +34,15 @@ export interface TableOptions {
   alternateOf(exchange: string): string | undefined
 }
 
-interface Reached {
+export interface Reached {
   queues: Set<TopicName>
   temporary: Binding[]
   /** The delayed exchanges at which a message with a delay has stopped. */
   delayed: TopicName[]
+  /** The choice of each consistent-hash exchange. It stays, or a second routing would duplicate the message. */
+  picks: Map<string, ReadonlySet<Binding>> | undefined
+  /** The destinations of all earlier routings of the message. */
+  before: Pick<Reached, 'queues' | 'temporary' | 'delayed'> | undefined
 }
 
 export class RoutingTable {
@@ -126,7 +130,8 @@ export class RoutingTable {
    * As in RabbitMQ, an exchange uses its alternate exchange only if none of its own bindings matches. A binding to
    * another exchange counts as a match, even if that exchange then routes the message nowhere.
    */
-  route(exchange: TopicName, routables: readonly Routable[], hasDelay = false): Reached {
+  route(exchange: TopicName, routables: readonly Routable[], hasDelay = false, earlier?: Reached): Reached {
+    let picks = earlier?.picks && new Map(earlier.picks)
     const delayed: TopicName[] = []
     const queues = new Set<TopicName>()
     const temporary: Binding[] = []
@@ -145,7 +150,9 @@ export class RoutingTable {
         routable.work?.spend(1)
         this.#matcherOf(known, known.settings).match(keyed(routable, known.flags), found)
       }
-      for (const binding of found) {
+      if (known.settings.type === 'consistent-hash' && found.size > 0 && !picks?.has(name))
+        picks = (picks ?? new Map<string, ReadonlySet<Binding>>()).set(name, found)
+      for (const binding of picks?.get(name) ?? found) {
         if (binding.to === 'queue') queues.add(binding.name)
         else if (binding.to === 'peer') temporary.push(binding)
         else seen.add(binding.name)
@@ -153,7 +160,8 @@ export class RoutingTable {
       const alternate = found.size === 0 && (known.settings.alternate ?? this.#options.alternateOf(name))
       if (alternate) seen.add(alternate)
     }
-    return { queues, temporary, delayed }
+    const reached = { queues, temporary, delayed, picks, before: undefined }
+    return earlier === undefined ? reached : without(reached, earlier)
   }
 
   #matcherOf(known: Known, { type }: ExchangeSettings): Matcher {
@@ -219,6 +227,22 @@ export class RoutingTable {
   #forgetEmpty(name: string): void {
     const { settings, bindings } = this.#open(name)
     if (settings === undefined && bindings.size === 0) this.#exchanges.delete(name)
+  }
+}
+
+function without({ queues, temporary, delayed, picks }: Reached, earlier: Reached): Reached {
+  const before = {
+    queues: earlier.queues.union(earlier.before?.queues ?? new Set<TopicName>()),
+    temporary: [...earlier.temporary, ...(earlier.before?.temporary ?? [])],
+    delayed: [...earlier.delayed, ...(earlier.before?.delayed ?? [])],
+  }
+  const isNew = ({ entry, time }: Binding) => !before.temporary.some((old) => old.entry === entry && old.time === time)
+  return {
+    queues: queues.difference(before.queues),
+    temporary: temporary.filter(isNew),
+    delayed: delayed.filter((name) => !before.delayed.includes(name)),
+    picks,
+    before,
   }
 }
 

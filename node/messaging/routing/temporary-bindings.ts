@@ -5,12 +5,14 @@
  */
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import { operatingErrors } from '../../base/tasks.ts'
-import type { PeerId } from '../../base/types.ts'
+import type { PeerId, PublishOptions } from '../../base/types.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
 import type { TemporaryQueue } from '../queue/temporary/queue.ts'
-import type { TemporaryBindings as Contract } from '../queue/temporary/queues.ts'
+import { type TemporaryBindings as Contract, refusedError, type TemporaryQueues } from '../queue/temporary/queues.ts'
+import type { TemporarySendOptions } from '../queue/temporary/shared-queue.ts'
 import { type Binding, bindingEntries } from './entries.ts'
+import type { Reached } from './table.ts'
 
 export interface TemporaryBindingsOptions {
   me: PeerId
@@ -19,6 +21,13 @@ export interface TemporaryBindingsOptions {
   entryOf(queue: TemporaryQueue, exchange: string, options: TypedBindOptions | undefined): Promise<EntryToWrite>
   binding(entry: string): Binding | undefined
   withdraw(entry: string): Promise<void>
+  queues(): TemporaryQueues
+}
+
+/** A pending send to one queue, or to the temporary queues of one peer. */
+export interface Sent {
+  queue: string
+  copies: Promise<number>
 }
 
 export interface EntryToWrite {
@@ -88,22 +97,38 @@ export class TemporaryBindings implements Contract {
     this.#entries.delete(queue)
   }
 
-  queuesOf({ entry }: Binding): ReadonlySet<TemporaryQueue> {
-    return this.#bound.get(entry)?.queues ?? none
+  /** Sends a message to the temporary queues that it has not reached before. They keep `value` without copying it. */
+  *send(
+    { temporary, before }: Reached,
+    value: Uint8Array,
+    { key: _, ...options }: PublishOptions & TemporarySendOptions,
+  ): Generator<Sent> {
+    for (const [peer, bindings] of Map.groupBy(temporary, ({ name }) => name as PeerId)) {
+      const earlier = before?.temporary.filter(({ name }) => name === peer) ?? []
+      if (peer !== this.#options.me) {
+        const [targets, except] = [bindings.map(targetOf), earlier.map(targetOf)]
+        yield {
+          queue: `of ${peer}`,
+          copies: this.#options.queues().sendTo(peer, targets, value, { ...options, except }),
+        }
+        continue
+      }
+      const queuesOf = (all: readonly Binding[]) => new Set(all.flatMap((binding) => [...this.#queuesOf(binding)]))
+      for (const queue of queuesOf(bindings).difference(queuesOf(earlier))) {
+        const isSent = queue.send(value, options)
+        yield { queue: queue.name, copies: isSent ? Promise.resolve(0) : Promise.reject(refusedError(queue.name)) }
+      }
+    }
   }
 
-  /**
-   * Returns the id by which other peers address this binding in the messages that they send us. The id includes the
-   * entry's timestamp, to distinguish the binding from an identical binding that existed before a restart.
-   */
-  targetOf({ entry, time }: Binding): string {
-    return `${entry.slice(entry.indexOf('/', bindingEntries.length + 'peer/'.length) + 1)}/${time}`
+  #queuesOf({ entry }: Binding): ReadonlySet<TemporaryQueue> {
+    return this.#bound.get(entry)?.queues ?? none
   }
 
   boundTo(target: string): ReadonlySet<TemporaryQueue> {
     const at = target.lastIndexOf('/')
     const binding = this.#options.binding(this.#prefix + target.slice(0, Math.max(0, at)))
-    return binding !== undefined && String(binding.time) === target.slice(at + 1) ? this.queuesOf(binding) : none
+    return binding !== undefined && String(binding.time) === target.slice(at + 1) ? this.#queuesOf(binding) : none
   }
 
   /** Removes the binding entries that this peer left in the registry when it last stopped. */
@@ -124,4 +149,12 @@ export class TemporaryBindings implements Contract {
     this.#bound.delete(entry)
     await this.#options.withdraw(entry)
   }
+}
+
+/**
+ * Returns the id by which other peers address this binding in the messages that they send us. The id includes the
+ * entry's timestamp, to distinguish the binding from an identical binding that existed before a restart.
+ */
+function targetOf({ entry, time }: Binding): string {
+  return `${entry.slice(entry.indexOf('/', bindingEntries.length + 'peer/'.length) + 1)}/${time}`
 }

@@ -33,6 +33,7 @@ const queueOf = (path: string): TopicName => path.slice(0, path.indexOf('/')) as
 
 export const subjectBindingKind: EntryKind = {
   prefix,
+  isRouting: true,
   isRemoval: (value) => value === '',
   deletionsOf: (path) => deletionsOf(queueOf(path)),
   problemOf: (path, value) => {
@@ -105,7 +106,8 @@ export class SubjectBindings {
     queue: TopicName,
     asked: SubjectFilter & Pick<StoredBinding, 'user'>,
   ): Promise<void> {
-    const { entries, registry, tell } = this.#parts
+    const { entries, registry, tell, view } = this.#parts
+    await view.current()
     const { filter, selector, notFrom } = asked
     const users = change === 'bind' ? [asked.user] : new Set(this.list().map(({ user }) => user))
     for (const user of users) {

@@ -6,6 +6,7 @@ import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
+import type { View } from '../../cluster/registry/view.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
@@ -25,6 +26,7 @@ export interface Publication {
 }
 
 export interface SubjectParts extends RegistrySync {
+  view: View
   readonly me: PeerId
   readonly clock: Clock
   readonly random: Random

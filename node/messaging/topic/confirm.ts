@@ -26,12 +26,16 @@ export interface ConfirmOptions {
    * `TopicLog.sync` to make it durable. By default, the write is synced.
    */
   readonly onWritten?: () => void
+  /** See `CopyRules.ticketFor`. */
+  readonly ticket?: number | undefined
 }
 
 /** Requires copies on certain kinds of peers, such as peers with a disk or in another zone. */
 export interface CopyRules {
   /** Returns the start of the sentence that explains a timeout, or undefined if the holders' copies suffice. */
   lackOf(holders: readonly PeerId[], options: ConfirmOptions): string | undefined
+  /** Returns the ticket of the barrier that a new wait needs (see `View`), or 0. */
+  ticketFor?(options: ConfirmOptions): number
   /** Whether a receipt counts the peer's copy. */
   counts(peer: PeerId): boolean
 }
@@ -91,7 +95,8 @@ export class Confirmations {
     this.#forgetBehind(feed, seq)
     // The topic was deleted while the batch was being written.
     if (this.#deleted !== undefined && time <= this.#deleted.time) return Promise.reject(this.#deleted.error)
-    const copies = this.#sufficient(feed, seq, confirmOptions)
+    const ticket = this.#options.copyRules?.ticketFor?.(confirmOptions)
+    const copies = ticket ? undefined : this.#sufficient(feed, seq, confirmOptions)
     if (copies !== undefined) return Promise.resolve(copies)
     if (this.#closed) return Promise.reject(this.#closedError())
     return new Promise((resolve, reject) => {
@@ -106,6 +111,7 @@ export class Confirmations {
         among,
         mayStayInZone,
         isReplicated,
+        ticket,
         timer,
         resolve,
         reject,

@@ -29,7 +29,18 @@ export class TopicCopyRules implements CopyRules, Surroundings {
     return !this.#isDurable || this.#options.members.disks.counts(peer)
   }
 
+  ticketFor({ confirm, among }: ConfirmOptions): number {
+    const { view } = this.#options
+    const needsView = this.#hasMessages && this.#isDurable && confirm !== 0 && among === undefined
+    return needsView && !view.isFresh ? view.ticket() : 0
+  }
+
   lackOf(holders: readonly PeerId[], wait: ConfirmOptions): string | undefined {
+    const isOutdated = wait.ticket !== undefined && !this.#options.view.hasPassed(wait.ticket)
+    return this.#lackOfCopies(holders, wait) ?? (isOutdated ? 'only a minority of the cluster has' : undefined)
+  }
+
+  #lackOfCopies(holders: readonly PeerId[], wait: ConfirmOptions): string | undefined {
     const { members, placement, isMemory } = this.#options
     const { zoneCopy } = placement
     if (!holders.some((peer) => zoneCopy.isElsewhere(peer)) && needsOtherZone(this, wait))

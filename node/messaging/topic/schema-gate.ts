@@ -12,6 +12,7 @@ import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import { type EntryKind, invalidName } from '../../cluster/registry/kind.ts'
 import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
+import type { View } from '../../cluster/registry/view.ts'
 
 const prefix = 'schema/'
 
@@ -36,6 +37,7 @@ export interface SchemaJudge {
 }
 
 export interface SchemaGateOptions extends Pick<RegistrySync, 'tell'> {
+  readonly view: Pick<View, 'current'>
   readonly registry: Registry
   judgeOf(namespace: string): Promise<SchemaJudge>
 }
@@ -67,7 +69,8 @@ export class SchemaGate {
 
   /** An empty subject ends the requirement. Rejects with `RegistryFull`. */
   async require(name: TopicName, subject: string): Promise<void> {
-    const { registry, tell } = this.#options
+    const { registry, tell, view } = this.#options
+    await view.current()
     await tell(await registry.put(`${prefix}${name}`, subject))
   }
 

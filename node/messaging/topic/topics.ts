@@ -30,6 +30,7 @@ import type { Joining } from '../../cluster/members/joining.ts'
 import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import { type Deletion, parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
+import type { View } from '../../cluster/registry/view.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
 import { everyPaced } from '../../storage/feed/paced.ts'
@@ -75,6 +76,7 @@ export interface TopicsOptions
   friends: Pick<Friends, 'requestCarry' | 'keep' | 'reach'>
   secondDisk: SecondDisk
   joining: Joining
+  view: View
   exchange: Pick<RegistryExchange, 'wasEverLevel' | 'isFetching'>
   traffic: Traffic
   isQueue(topic: TopicName): boolean
@@ -173,7 +175,11 @@ export class Topics {
       everyPaced(clock, forgetMs, () => this.publishers.forgetDeleted()),
       clock.every(limits.compactSweepMs, () => clock.tasks.run('compact topics', compaction.run())),
     ]
-    this.#offs = [presence.onChange(() => this.recheck()), ...timers.map((timer) => () => timer.cancel())]
+    this.#offs = [
+      presence.onChange(() => this.recheck()),
+      options.view.watch(() => this.publishers.recheck()),
+      ...timers.map((timer) => () => timer.cancel()),
+    ]
   }
 
   topic<T>(name: string, codec: Codec): Topic<T> {
@@ -256,7 +262,9 @@ export class Topics {
   }
 
   async #configure(topic: TopicName, change: TopicChange, codec: CodecName): Promise<TopicSettings> {
-    const { registry, placement, clock } = this.#options
+    const { registry, placement, clock, view } = this.#options
+    const waiting = view.current()
+    if (waiting !== undefined) await waiting
     const settings = changed(registry.settings(topic), change, codec, clock.now())
     await registry.configure(topic, settings)
     // Ask the keepers to carry the topic, because other peers learn of an empty topic only from its carriers.

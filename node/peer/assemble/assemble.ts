@@ -16,7 +16,6 @@ import { Scheduler } from '../../broker/schedules.ts'
 import { MeshTenants } from '../../broker/tenants.ts'
 import { Usage } from '../../broker/usage.ts'
 import { MeshUsers } from '../../broker/users.ts'
-import type { Entry } from '../../cluster/registry/entry.ts'
 import { MeshSecret } from '../../cluster/secret/secret.ts'
 import { Membership } from '../mesh/membership.ts'
 import { Mesh } from '../mesh/mesh.ts'
@@ -43,7 +42,8 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   const { clock, random } = ports
   const { store, host, presence, entries, exchange, calls, members, friends, sync } = modules
   const { placement, topics, groups, logs } = modules
-  const tell = (entry: Entry) => exchange.publish(entry)
+  const { view } = modules
+  const tell = view.write
   const registryFetched = () => topics.joined().then(() => exchange.level())
   const known = () => [...presence.cards()].map((card) => card.peer)
   const mesh = new Mesh({
@@ -71,7 +71,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   })
   onClose(() => membership.close())
   const outdated = () => members.outdated()
-  const users = new MeshUsers({ registry: entries, random, clock, tell, registryFetched, outdated })
+  const users = new MeshUsers({ registry: entries, random, clock, view, tell, registryFetched, outdated })
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })
@@ -92,7 +92,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
   const namespaces = new MeshNamespaces({ ...modules, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)
-  const parameters = new Parameters(entries, users.accounts, tell)
+  const parameters = new Parameters(entries, users.accounts, view)
   const inventory = new Inventory({
     ...modules,
     me: host.id,
@@ -156,6 +156,9 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   await members.join()
   // On a full disk, the setting still takes effect, and is saved later.
   if (options.neverAlone !== undefined) await modules.secondDisk.set(options.neverAlone).catch(expecting(...diskErrors))
+  // An application's option must not weaken the servers' guarantee.
+  if (options.production || (options.production === false && members.entries.has(members.me)))
+    await modules.production.set(options.production).catch(expecting(...diskErrors))
   membership.departure.look()
   // Finish any deletion of a topic that a crash interrupted.
   await placement.onDeleted()

@@ -15,18 +15,20 @@ import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Joining } from '../../cluster/members/joining.ts'
 import type { Members } from '../../cluster/members/members.ts'
+import type { Production } from '../../cluster/members/production.ts'
 import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import type { QueueRegistry } from '../../cluster/registry/queues.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
+import type { View } from '../../cluster/registry/view.ts'
 import type { Gate } from '../../cluster/secret/gate.ts'
 import type { Commits } from '../../messaging/commit/commits.ts'
 import type { Groups } from '../../messaging/group/groups.ts'
 import type { Pulses } from '../../messaging/group/membership/pulses.ts'
 import type { PatternGroups } from '../../messaging/group/pattern/pattern-groups.ts'
 import type { Logs } from '../../messaging/log-api/logs.ts'
-import type { EarlySends } from '../../messaging/queue/early-sends.ts'
+import type { HeldSends } from '../../messaging/queue/held-sends.ts'
 import type { Policies } from '../../messaging/queue/policies.ts'
 import type { Queues } from '../../messaging/queue/queues.ts'
 import type { Requests } from '../../messaging/queue/requests.ts'
@@ -86,6 +88,8 @@ export interface NetworkModules {
   absences: Absences
   entries: Registry
   exchange: RegistryExchange
+  view: View
+  production: Production
   registry: TopicRegistry
   queueRegistry: QueueRegistry
   pulses: Pulses
@@ -107,7 +111,7 @@ export interface MessagingModules {
   policies: Policies
   temporary: TemporaryQueues
   queues: Queues
-  earlySends: EarlySends
+  heldSends: HeldSends
   secondDisk: SecondDisk
   unmet: UnmetOptions
   requests: Requests

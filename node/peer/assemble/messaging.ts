@@ -4,14 +4,13 @@ import { commitsTopic, hasWildcard, isLogTopic, isOwn, schedulesTopic } from '..
 import { MeshSchemas } from '../../broker/schemas.ts'
 import { UnmetOptions } from '../../broker/unmet-options.ts'
 import { SecondDisk } from '../../cluster/members/second-disk.ts'
-import type { Entry } from '../../cluster/registry/entry.ts'
 import { Commits } from '../../messaging/commit/commits.ts'
 import { appendDeadLetter } from '../../messaging/group/delivery/dead-letter.ts'
 import { Groups } from '../../messaging/group/groups.ts'
 import { PatternGroups } from '../../messaging/group/pattern/pattern-groups.ts'
 import { Logs } from '../../messaging/log-api/logs.ts'
 import { finishIn } from '../../messaging/queue/classic/classic.ts'
-import { EarlySends } from '../../messaging/queue/early-sends.ts'
+import { HeldSends } from '../../messaging/queue/held-sends.ts'
 import { NameRace } from '../../messaging/queue/name-race.ts'
 import { Policies } from '../../messaging/queue/policies.ts'
 import { Queues } from '../../messaging/queue/queues.ts'
@@ -34,7 +33,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   const { clock, random, meter } = ports
   const { store, host, presence, absences, entries, exchange, members, claims, friends } = network
   const isHere = (peer: PeerId) => absences.isHere(peer)
-  const tell = (entry: Entry) => exchange.publish(entry)
+  const { view } = network
+  const tell = view.write
   const secondDisk = new SecondDisk(entries, members, tell)
   const base = {
     ...network,
@@ -84,6 +84,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   const joins = options.join.length + options.names.length > 0
   const gate: SchemaGate = new SchemaGate({
     registry: entries,
+    view,
     tell,
     judgeOf: async (namespace) => (await schemas.in(namespace)).values,
   })
@@ -134,10 +135,18 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     await topics.joined()
     await exchange.level()
   }
+  const heldSends = new HeldSends({
+    clock: host.clock,
+    confirmTimeoutMs: options.confirmTimeoutMs,
+    view,
+    isNew: () => exchange.isNew,
+    firstFetchEnded: () => topics.searched().then(() => exchange.level()),
+  })
   const policies: Policies = new Policies(entries, tell, (queue) => queues.engines.isQuorum(queue as TopicName))
   const routing: Routing = new Routing({
     ...shared,
     policies,
+    heldSends,
     registry: entries,
     senderTo: (queue) => queues.engines.senderTo(queue),
     temporary: () => temporary,
@@ -161,15 +170,9 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   onClose(() => temporary.close())
   onClose(presence.onChange((peer) => absences.onCard(peer)))
   onClose(presence.onChange((peer) => temporary.onCard(peer)))
-  const earlySends = new EarlySends({
-    clock: host.clock,
-    confirmTimeoutMs: options.confirmTimeoutMs,
-    isNew: () => exchange.isNew,
-    firstFetchEnded: () => topics.searched().then(() => exchange.level()),
-  })
   const queues: Queues = new Queues({
     ...shared,
-    earlySends,
+    heldSends,
     logEngine: () => logs.queues,
     groups,
     registry: entries,
@@ -179,16 +182,16 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     bindings: routing.queues,
     isTemporary: (name) => temporary.has(name),
     refreshRegistry: () => topics.joined().then(() => exchange.current()),
-    firstSync: exchange.firstSync,
     onDead: (...dead) => deadLetters.send(...dead),
     onForwarding: () => deadLetters.forward(),
   })
   onClose(() => queues.rules.close())
-  onClose(() => earlySends.release())
+  onClose(() => heldSends.release())
   const deadLetters: DeadLetters = new DeadLetters({
     topics,
     queues,
     routing,
+    view,
     clock,
     delay: (...letter) => modulesOf(assembly).scheduler.delay(...letter),
   })
@@ -212,7 +215,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     logs,
     gate,
     unmet,
-    refreshRegistry: () => queues.rules.catalog.refresh(),
+    refreshRegistry: () => view.refresh(),
   })
   const subjects: Subjects = new Subjects({
     ...shared,
@@ -223,7 +226,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     isForbidden: (user, namespace, subject) =>
       modulesOf(assembly).broker.users.accounts.find(user)?.may('write', namespace, subject) === false,
     deleteQueue: async (queue) => {
-      await queues.rules.catalog.refresh()
+      await view.lookUp()
       if (queues.rules.catalog.has(queue)) await groups.deleteQueue(queue)
     },
   })
@@ -239,11 +242,11 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
       const { catalog } = queues.rules
       if (name === schedulesTopic)
         return { finish: (receipt) => finishIn(modulesOf(assembly).scheduler.member(), receipt) }
-      if (!catalog.has(name)) await catalog.refresh()
+      if (!catalog.has(name)) await view.lookUp()
       return catalog.has(name) ? queues.openWithCurrentSettings(name) : undefined
     },
   })
   onClose(() => commits.close())
   const modules = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...modules, earlySends, subjects, schemas, commits, secondDisk, unmet }
+  return { ...modules, heldSends, subjects, schemas, commits, secondDisk, unmet }
 }

@@ -15,12 +15,13 @@ import { Calls } from '../../cluster/members/calls.ts'
 import { MemberEntries, memberKinds } from '../../cluster/members/entries.ts'
 import { Joining } from '../../cluster/members/joining.ts'
 import { Members } from '../../cluster/members/members.ts'
+import { Production } from '../../cluster/members/production.ts'
 import { clusterSettingKind } from '../../cluster/members/second-disk.ts'
-import type { Entry } from '../../cluster/registry/entry.ts'
 import { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import { QueueRegistry, queueKind } from '../../cluster/registry/queues.ts'
 import { Registry } from '../../cluster/registry/registry.ts'
 import { TopicRegistry, topicKinds } from '../../cluster/registry/topics.ts'
+import { View } from '../../cluster/registry/view.ts'
 import { createGate } from '../../cluster/secret/start.ts'
 import { Pulses } from '../../messaging/group/membership/pulses.ts'
 import { growthKind, logKind } from '../../messaging/log/catalog/entries.ts'
@@ -37,7 +38,7 @@ import { requiredSchemaKind } from '../../messaging/topic/schema-gate.ts'
 import { encodeFriendFrame } from '../../network/friends/frame.ts'
 import { createFriends, type Friends } from '../../network/friends/friends.ts'
 import { createHost } from '../../network/host/host.ts'
-import { RoundTrips } from '../../network/host/round-trips.ts'
+import { RoundTrips, stretchedMs } from '../../network/host/round-trips.ts'
 import { advertiseRetention } from '../../network/presence/advertised-retention.ts'
 import { Presence } from '../../network/presence/presence.ts'
 import { Sync } from '../../network/sync/sync.ts'
@@ -131,7 +132,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     },
   })
   onClose(() => absences.close())
-  const entries = await Registry.open({
+  const entries: Registry = await Registry.open({
     key,
     state: store.state,
     clock,
@@ -160,7 +161,12 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       ...memberKinds,
       ...userKinds,
     ],
-    onEntry: (entry) => onRegistryEntry(assembly, entry),
+    onEntry: (entry) => {
+      exchange.onEntry(entry)
+      production.onChange()
+      if (entry.author !== host.id && entries.isRouting(entry)) view.changes++
+      onRegistryEntry(assembly, entry)
+    },
     onDropped: (name) => {
       assembly.members?.entries.onDropped(name)
       assembly.modules?.routing.onDropped(name)
@@ -172,7 +178,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     onLimit: events.onLimit,
     onSkipped: (skipped) => events.emit({ type: 'entry-skipped', ...skipped }),
   })
-  const exchange = new RegistryExchange({
+  const exchange: RegistryExchange = new RegistryExchange({
     registry: entries,
     clock,
     random,
@@ -183,6 +189,24 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })
   onClose(() => exchange.close())
+  const view: View = new View({
+    me: host.id,
+    clock: host.clock,
+    registry: entries,
+    exchange,
+    arbiters: () => claims.keeper,
+    linkTo: (peer) => {
+      friends.keep(peer)
+      friends.reach(peer)
+      return friends.linkTo(peer)
+    },
+    isStrict: () => production.isInForce,
+    hasOthers: () => members.disks.others > 0 || friends.links().length > 0,
+    isReplica: (peer) => presence.card(peer) === undefined || members.disks.isEligible(peer),
+    freshMs: () => stretchedMs(limits.viewFreshMs, limits.viewFreshTrips, roundTrips.longestMs(claims.arbiters)),
+    joined: () => later().topics.joined(),
+  })
+  const tell = view.write
   const pulses = new Pulses({
     clock,
     random,
@@ -192,18 +216,14 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     },
   })
   onClose(() => pulses.close())
-  const registry = new TopicRegistry(
-    entries,
-    (entry) => exchange.publish(entry),
-    (topic) =>
-      Math.max(
-        later().placement.newestTime(topic),
-        later().routing.newestTime(topic),
-        later().logs.queues.catalog.find(topic)?.since ?? 0,
-      ),
+  const registry = new TopicRegistry(entries, view, (topic) =>
+    Math.max(
+      later().placement.newestTime(topic),
+      later().routing.newestTime(topic),
+      later().logs.queues.catalog.find(topic)?.since ?? 0,
+    ),
   )
-  const queueRegistry = new QueueRegistry(entries, registry, (entry) => exchange.publish(entry))
-  const tell = (entry: Entry) => exchange.publish(entry)
+  const queueRegistry = new QueueRegistry(entries, registry, tell)
   const calls = new Calls({ me: host.id, clock, random, friends: () => friends })
   const isAnswered = () => friends.isJoinAnswered || assembly.discoveries.some((each) => each.isAnswered)
   const members = new Members({
@@ -223,6 +243,8 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     }),
   })
   assembly.members = members
+  const hasCouncil = () => claims.arbiters.length > 0
+  const production: Production = new Production({ registry: entries, members, hasCouncil, tell })
   const joining = new Joining({
     hasSecret: gate !== undefined,
     clock: host.clock,
@@ -237,7 +259,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
   await gate?.open(host, (peer) => members.entries.removalOf(peer) !== undefined)
   const roundTrips: RoundTrips = new RoundTrips(host.clock, () => friends.list())
-  const claims = await Claims.open(
+  const claims: Claims = await Claims.open(
     {
       me: host.id,
       members,
@@ -246,7 +268,9 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       random,
       expectPeers: options.expectPeers,
       roundTrips,
+      view,
       links: () => friends.links(),
+      onCouncil: () => view.onCouncil(),
     },
     store.state,
   )
@@ -283,6 +307,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   onClose(() => members.close())
   onClose(() => calls.close())
   onClose(() => claims.close())
+  onClose(() => view.close())
   onClose(() => {
     if (claims.arbiters.includes(host.id)) presence.announceLeaving({ isForGood: false })
     return claims.handOver(limits.closingHandOverMs)
@@ -321,6 +346,8 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     absences,
     entries,
     exchange,
+    view,
+    production,
     registry,
     queueRegistry,
     pulses,

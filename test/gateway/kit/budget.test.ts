@@ -33,7 +33,12 @@ function begin() {
       memory,
       served,
       unnamed: new Set(),
-      broker: { report, pressure: {}, connections: { open: new Set() } },
+      broker: {
+        report,
+        pressure: {},
+        view: { isFresh: true, barrier() {}, fresh() {} },
+        connections: { open: new Set() },
+      },
       onClosed() {},
     }
     const connection = new ClientConnection(parts, () => ({

@@ -31,7 +31,7 @@ export function pageHandlers(peer: Peer, logins: ApiLogins, history: History): H
       const token =
         'word' in body
           ? sessions.redeem(body.word, isRemote(raw))
-          : sessions.begin(await logins.logIn(raw, { name: body.user, password: body.password }))
+          : sessions.begin(await logins.logInAnew(raw, { name: body.user, password: body.password }))
       if (token !== undefined) return { token }
       const sentence =
         'the link was used already, or belongs to another peer or machine: `grapevine open` creates a new link'

@@ -57,6 +57,8 @@ export class Creation {
   }
 
   async delete(entry: LogEntry): Promise<void> {
+    const waiting = this.#options.view.current()
+    if (waiting !== undefined) await waiting
     await this.#logs.entries.remove(entry)
     await Promise.all(topicsOf(entry).map((topic) => this.#options.topicRegistry.delete(topic)))
     const { claims } = this.#options

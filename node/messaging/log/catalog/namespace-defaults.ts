@@ -8,6 +8,7 @@ import type { Entry } from '../../../cluster/registry/entry.ts'
 import { type EntryKind, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
 import type { Registry } from '../../../cluster/registry/registry.ts'
 import { type StoredSettings, settingFields, storedSettings } from '../../../cluster/registry/topics.ts'
+import type { View } from '../../../cluster/registry/view.ts'
 
 const prefix = 'log-defaults/'
 const none: StoredSettings = {}
@@ -20,12 +21,12 @@ export const logDefaultsKind: EntryKind = {
 
 export class NamespaceDefaults {
   readonly #registry: Registry
-  readonly #tell: (entry: Entry) => Promise<void>
+  readonly #view: View
   readonly #parsed = new WeakMap<Entry, StoredSettings>()
 
-  constructor(registry: Registry, tell: (entry: Entry) => Promise<void>) {
+  constructor(registry: Registry, view: View) {
     this.#registry = registry
-    this.#tell = tell
+    this.#view = view
   }
 
   of(namespace: string): StoredSettings {
@@ -36,9 +37,11 @@ export class NamespaceDefaults {
 
   /** Replaces the settings, or removes them if `settings` is undefined. */
   async set(namespace: string, settings: StoredSettings | undefined): Promise<void> {
+    const waiting = this.#view.current()
+    if (waiting !== undefined) await waiting
     if (settings === undefined && this.of(namespace) === none) return
     const value = settings === undefined ? '' : JSON.stringify(settings)
-    await this.#tell(
+    await this.#view.write(
       await this.#registry.put(prefix + encodeURIComponent(namespace), value, 0, { fields: settingFields }),
     )
   }

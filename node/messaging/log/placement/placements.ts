@@ -27,6 +27,7 @@ const voters = z
 const stored = z.object({ from: voters, to: voters, at: z.number() })
 
 export const placementKind: EntryKind = {
+  needsNoMajority: true,
   prefix,
   deletionsOf,
   problemOf: (topic, value) =>

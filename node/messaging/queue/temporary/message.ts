@@ -2,8 +2,9 @@
  * The wire format of the messages that peers exchange about temporary queues. Each message is sent as one record.
  * The record's headers are the message's headers, and the record's value is this protobuf:
  *   message Message { bytes value = 1; repeated string targets = 2; uint64 expiresMs = 3; string about = 4;
- *                     string run = 5; uint64 number = 6; }
+ *                     string run = 5; uint64 number = 6; repeated string except = 7; }
  * - `targets` lists the receiving peer's queues and bindings to which the payload `value` is delivered.
+ * - `except` lists bindings whose queues already have the message, which has been routed again.
  * - `expiresMs` is the time to live of the message. If it is absent or 0, the message does not expire.
  * - If `run` and `number` are set, the receiver confirms the message with a receipt. Version 0.1.0 sends no receipts.
  * - `about` holds a request or a reply as JSON (see below). Version 0.1.0 ignores the parts marked "Added after 0.1.0".
@@ -105,14 +106,16 @@ export interface PeerMessage {
   value: Uint8Array
   headers: Headers
   targets: readonly string[]
+  except?: readonly string[] | undefined
   expiresMs?: number | undefined
   about?: QueueRequest | QueueReply | undefined
   receipt?: ReceiptRequest | undefined
 }
 
-export function encodeMessage({ value, targets, expiresMs, about, receipt }: PeerMessage): Uint8Array {
+export function encodeMessage({ value, targets, except = [], expiresMs, about, receipt }: PeerMessage): Uint8Array {
   const message = new MessageWriter().bytes(1, value)
   for (const target of targets) message.text(2, target)
+  for (const target of except) message.text(7, target)
   if (expiresMs !== undefined) message.int(3, Math.max(1, Math.round(expiresMs)))
   if (about !== undefined) message.text(4, JSON.stringify(about))
   if (receipt !== undefined) message.text(5, receipt.run).int(6, receipt.number)
@@ -126,6 +129,7 @@ export function decodeMessage(bytes: Uint8Array, headers: Headers): PeerMessage 
     value: message.bytes(1),
     headers,
     targets: message.all(2).map((target) => Buffer.from(target).toString()),
+    ...(message.has(7) && { except: message.all(7).map((target) => Buffer.from(target).toString()) }),
     expiresMs: message.int(3) || undefined,
     about: message.has(4) ? aboutIn(message.text(4)) : undefined,
     receipt: message.has(5) ? { run: message.text(5), number: message.int(6) } : undefined,

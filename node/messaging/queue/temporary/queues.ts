@@ -72,7 +72,7 @@ export interface TemporaryOptions {
   isUnique?: boolean | undefined
 }
 
-type SendingOptions = TemporarySendOptions & PublishOptions
+type SendingOptions = TemporarySendOptions & PublishOptions & Pick<PeerMessage, 'except'>
 
 /** The location of a queue: the peer that has it, and the id (`target`) by which messages address it on that peer. */
 interface Place {
@@ -161,10 +161,11 @@ export class TemporaryQueues {
     this.#transport.open()
     if (name === undefined) return this.#create(`${options.prefix ?? ''}${me}${id}`, undefined, options, endClaim)
     const queue = this.#create(name, id, options, endClaim)
-    // Only `RegistryFull` and `InvalidOption` make the declaration fail. After any other error, such as a full disk,
-    // the registry entry is still in effect on this peer, and friends receive it later.
-    await registry.put(`${temporaryEntries}${name}`, `${id} ${queue.about}`).then(tell, (error) => {
-      if (!isError(error, 'RegistryFull') && !isError(error, 'InvalidOption')) return
+    // After other errors than these, such as a full disk, the registry entry is still in effect on this peer, and
+    // friends receive it later.
+    const announcing = registry.put(`${temporaryEntries}${name}`, `${id} ${queue.about}`).then(tell)
+    await announcing.catch((error) => {
+      if (!isError(error, 'RegistryFull') && !isError(error, 'InvalidOption') && !isError(error, 'NoMajority')) return
       queue.delete()
       throw error
     })
@@ -246,11 +247,11 @@ export class TemporaryQueues {
     peer: PeerId,
     targets: readonly string[],
     value: Uint8Array,
-    { headers = {}, expiresMs, ...options }: SendingOptions,
+    { headers = {}, expiresMs, except, ...options }: SendingOptions,
   ): Promise<{ copies: number; isTaken: boolean }> {
     const awaited = options.confirm !== 0 && this.#options.givesReceipts(peer) ? this.#receipts.expect(peer) : undefined
     if (awaited !== undefined) this.#transport.open()
-    const message = { targets, value, headers, expiresMs, receipt: awaited?.request }
+    const message = { targets, except, value, headers, expiresMs, receipt: awaited?.request }
     const [copies, isTaken = true] = await Promise.all([this.#transport.send(peer, message, options), awaited?.isTaken])
     return { copies, isTaken }
   }
@@ -424,7 +425,7 @@ export class TemporaryQueues {
         .catch(this.#options.clock.tasks.reporting('send a request', sendErrors))
   }
 
-  #onMessage(from: PeerId, { targets, value, headers, expiresMs, about, receipt }: PeerMessage): void {
+  #onMessage(from: PeerId, { targets, except = [], value, headers, expiresMs, about, receipt }: PeerMessage): void {
     if (about !== undefined && 'run' in about && about.run !== this.#options.runOf(from)) this.#checkRunLater(from)
     if (about !== undefined && 'do' in about) this.#server.onRequest(from, about)
     else if (about !== undefined) this.#onReply(from, about, { value, headers })
@@ -434,6 +435,7 @@ export class TemporaryQueues {
       if (queue !== undefined) queues.add(queue)
       else for (const bound of this.#options.bindings.boundTo(target)) queues.add(bound)
     }
+    for (const target of except) for (const bound of this.#options.bindings.boundTo(target)) queues.delete(bound)
     // Copy the value, because it shares the buffer of a whole batch. A queued message would keep that batch in memory.
     const kept = queues.size > 0 ? new Uint8Array(value) : value
     const refusing = [...queues].filter((queue) => !queue.send(kept, { headers, expiresMs }) && !queue.isDeleted)
@@ -464,7 +466,10 @@ export class TemporaryQueues {
     const withdrawing: Promise<void> = registry
       .put(entry, '')
       // Send the cleared entry to our friends, but do not wait for them to confirm it.
-      .then((emptied) => tasks.run('send a registry entry', tell(emptied)), tasks.reporting('free a name', diskErrors))
+      .then(
+        (emptied) => tasks.run('send a registry entry', tell(emptied), operatingErrors),
+        tasks.reporting('free a name', diskErrors),
+      )
       .finally(() => this.#withdrawing.delete(withdrawing))
     this.#withdrawing.add(withdrawing)
   }

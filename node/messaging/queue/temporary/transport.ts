@@ -6,7 +6,7 @@
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Timer } from '../../../base/ports.ts'
-import { diskErrors, operatingErrors } from '../../../base/tasks.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, PublishOptions, Subscription, Topic, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
@@ -116,7 +116,7 @@ export class QueueTransport {
       unread.add(topic)
       if (!this.#unread.has(topic)) continue
       this.#topics.delete(topic.slice(inboxes.length) as PeerId)
-      this.#options.clock.tasks.run('delete an inbox', topicRegistry.delete(topic), diskErrors)
+      this.#options.clock.tasks.run('delete an inbox', topicRegistry.delete(topic), operatingErrors)
     }
     this.#unread = unread
   }

@@ -1,0 +1,237 @@
+/**
+ * Decides whether this peer may act on its copy of the registry, and when a change counts as confirmed. See
+ * docs/internals/views.md, "A current view".
+ *
+ * The view is *strict* in a cluster with `production`: it then needs a majority of the council (`barrier.ts`). In
+ * other clusters it needs only the peers that a confirmation waits for anyway, and no method rejects.
+ */
+import { sleep } from '../../base/async.ts'
+import { limits } from '../../base/limits.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
+import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
+import type { PeerId } from '../../base/types.ts'
+import { Barrier, type BarrierOptions, type Purpose } from './barrier.ts'
+import type { Entry } from './entry.ts'
+import type { Registry } from './registry.ts'
+
+export interface ViewOptions extends Omit<BarrierOptions, 'saved' | 'onPassed'> {
+  registry: Registry
+  isStrict(): boolean
+  /** Whether another peer may have changed the registry. */
+  hasOthers(): boolean
+  /** Whether the peer's copies count for a confirmation. */
+  isReplica(peer: PeerId): boolean
+  /** How long a view stays fresh. It is longer than `limits.viewFreshMs` if the council is far away. */
+  freshMs(): number
+  /** Resolves when this peer has met another peer, or has stopped looking for one. */
+  joined(): Promise<void>
+}
+
+/**
+ * `fresh` follows the next passed barrier after `isFresh` or `hasPassed` was false. `lost` means that the barrier has
+ * failed for `limits.barrierTimeoutMs`.
+ */
+export type ViewChange = 'fresh' | 'lost'
+
+export class View {
+  /** Increases when another peer has changed an entry that decides where messages go. */
+  changes = 0
+  readonly #options: ViewOptions
+  readonly #clock: Clock
+  readonly #barrier: Barrier
+  readonly #watchers = new Set<(change: ViewChange) => void>()
+  #freshUntil = Number.NEGATIVE_INFINITY
+  #usedAt = Number.NEGATIVE_INFINITY
+  #renewing: Timer | undefined
+  #settling: Promise<void> | undefined
+  #refreshing: Promise<void> | undefined
+  #refreshedAt = Number.NEGATIVE_INFINITY
+  #isAwaited = false
+  #isLost = false
+  #isClosed = false
+
+  constructor(options: ViewOptions) {
+    this.#options = options
+    this.#clock = options.clock
+    const onPassed = (beganAt: number) => {
+      this.#freshUntil = Math.max(this.#freshUntil, beganAt + options.freshMs())
+      this.#isLost = false
+      if (!this.#isAwaited) return
+      this.#isAwaited = false
+      for (const watcher of this.#watchers) watcher('fresh')
+    }
+    this.#barrier = new Barrier({ ...options, saved: () => options.registry.saved(), onPassed })
+  }
+
+  get isStrict(): boolean {
+    return this.#options.isStrict()
+  }
+
+  /** Whether a confirmation has to wait for `check`. */
+  get isShared(): boolean {
+    return this.#options.hasOthers()
+  }
+
+  /** Whether a barrier has passed within the last second. Asking keeps the view fresh for a while. */
+  get isFresh(): boolean {
+    if (!this.isStrict) return true
+    this.keepFresh()
+    const isFresh = this.#usedAt < this.#freshUntil
+    this.#isAwaited ||= !isFresh
+    return isFresh
+  }
+
+  /** Whether no barrier has passed since the watchers were told `lost`. */
+  get isLost(): boolean {
+    return this.#isLost && this.isStrict
+  }
+
+  /** Repeats the barrier for `limits.viewUsedMs`. */
+  keepFresh(): void {
+    this.#usedAt = this.#clock.now()
+    if (!this.#isClosed && this.isStrict)
+      this.#renewing ??= this.#clock.every(limits.viewFreshMs / 3, () => this.#renew())
+  }
+
+  /** Like `check`, for a caller that watches the view. */
+  hasPassed(ticket: number): boolean {
+    const hasPassed = !this.isStrict || this.#barrier.hasPassed(ticket)
+    this.#isAwaited ||= !hasPassed
+    return hasPassed
+  }
+
+  /**
+   * Sends an entry that this peer has just put. Resolves when the friends have it, and in a strict view, when a
+   * majority of the council has it on disk. After `NoMajority`, the entry may still take effect.
+   */
+  readonly write = async (entry: Entry): Promise<void> => {
+    const { exchange, registry } = this.#options
+    // The wait for the friends comes last, so that it outlasts the freshness of a friend that does not answer.
+    await exchange.publish(entry, registry.needsMajority(entry) ? () => this.current() : undefined)
+  }
+
+  /**
+   * Call this before reading the entries on which a change depends, even if the change turns out to be unnecessary.
+   * Resolves when this peer and a majority have the same entries. Undefined unless the view is strict.
+   */
+  current(): Promise<void> | undefined {
+    return this.isStrict ? this.#pass('write') : undefined
+  }
+
+  /** Like `current`, for a decision that changes no entry. */
+  barrier(): Promise<void> | undefined {
+    return this.isStrict ? this.#pass('read') : undefined
+  }
+
+  /** Like `barrier`, but undefined while the view is fresh. */
+  fresh(): Promise<void> | undefined {
+    return this.isFresh ? undefined : this.#pass('read')
+  }
+
+  /** Call this when routing a message. It begins a barrier beside the replication. Pass the result to `check`. */
+  ticket(): number {
+    return this.isStrict ? this.#barrier.ticket('read') : 0
+  }
+
+  /** Call this when the message is stored. Afterwards, route it again if `changes` has increased. */
+  check(ticket: number): Promise<void> {
+    return ticket > 0 ? this.#barrier.passed(ticket, 'read') : this.#settle()
+  }
+
+  /**
+   * Sends a message whose order does not matter, and resolves when it may be confirmed. `send` runs a second time if
+   * the routes have changed, and must then skip the destinations that it has reached.
+   */
+  async route(send: () => Promise<void>): Promise<void> {
+    const waiting = this.fresh()
+    if (waiting !== undefined) await waiting
+    const [{ changes }, ticket] = [this, this.ticket()]
+    await send()
+    if (this.isShared) await this.check(ticket)
+    if (changes !== this.changes) await send()
+  }
+
+  /**
+   * Fetches the latest entries from the friends that answer, and needs no majority. Returns undefined if a fetch has
+   * just completed, so that lookups of many unknown names cannot flood the friends.
+   */
+  refresh(): Promise<void> | undefined {
+    const { joined, exchange } = this.#options
+    if (this.#clock.now() - this.#refreshedAt < limits.viewRefreshMs) return this.#refreshing
+    this.#refreshedAt = this.#clock.now()
+    const refreshing: Promise<void> = joined()
+      .then(() => exchange.current())
+      .finally(() => {
+        if (this.#refreshing === refreshing) this.#refreshing = undefined
+      })
+    this.#refreshing = refreshing
+    return refreshing
+  }
+
+  /** Call this before reporting that something does not exist. */
+  lookUp(): Promise<void> | undefined {
+    return this.barrier() ?? this.refresh()
+  }
+
+  /** Resolves when a new peer has the rules and bindings of its cluster. Undefined if there is nothing to wait for. */
+  get loading(): Promise<void> | undefined {
+    return this.#options.exchange.firstSync.pending
+  }
+
+  /** Passes the entries from a sealed arbiter (`read`), or to an arbiter of the next council (`write`). */
+  inherit(peer: PeerId, purpose: Purpose): Promise<void> | undefined {
+    return this.isStrict ? this.#barrier.passed(this.#barrier.ticket(purpose), purpose, peer) : undefined
+  }
+
+  onCouncil(): void {
+    this.#barrier.retry()
+  }
+
+  /** Returns a function that removes the watcher. */
+  watch(watcher: (change: ViewChange) => void): () => void {
+    this.#watchers.add(watcher)
+    return () => void this.#watchers.delete(watcher)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#renewing?.cancel()
+    this.#barrier.close()
+  }
+
+  #pass(purpose: Purpose): Promise<void> {
+    return this.#barrier.passed(this.#barrier.ticket(purpose), purpose)
+  }
+
+  #renew(): void {
+    const now = this.#clock.now()
+    if ((now - this.#usedAt > limits.viewUsedMs && !this.#isAwaited && !this.#isLost) || !this.isStrict) {
+      this.#isLost = false
+      this.#renewing?.cancel()
+      this.#renewing = undefined
+      return
+    }
+    // The barriers of a busy peer's messages keep its view fresh.
+    if (this.#freshUntil - now > this.#options.freshMs() - limits.viewFreshMs / 4) return
+    this.#barrier.passed(this.#barrier.ticket('read', true), 'read').catch((error) => {
+      this.#clock.tasks.report('renew the view of the registry', error, operatingErrors)
+      if (this.#isClosed || this.#isLost || this.#clock.now() < this.#freshUntil) return
+      this.#isLost = true
+      if (this.isStrict) for (const watcher of this.#watchers) watcher('lost')
+    })
+  }
+
+  /**
+   * A friend sends its entries before it reports a copy, but on another stream. So this waits until everything that has
+   * arrived is read, and until new links to replicas have brought their entries.
+   */
+  #settle(): Promise<void> {
+    const { exchange, isReplica } = this.#options
+    this.#settling ??= sleep(this.#clock, 0).then(() => {
+      this.#settling = undefined
+      return exchange.matched(isReplica)
+    })
+    this.#settling.catch(awaitedElsewhere)
+    return this.#settling
+  }
+}
