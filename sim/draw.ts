@@ -25,6 +25,7 @@ const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   kafka: [3, 5],
   mqtt: [3, 5],
   sharing: [3, 5],
+  metadata: [3, 5],
 }
 /** The time limit for recovery after the faults: twice the longest back-off, stall or repair wait in limits.ts. */
 const livenessMs = 120_000
@@ -75,7 +76,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
   const isAllowed = ({ kind }: FaultEvent) =>
     kind !== 'rollback' ||
-    ((workload.logs ?? workload.names ?? workload.kafka) === undefined && !kinds.includes('sharing'))
+    ((workload.logs ?? workload.names ?? workload.kafka ?? workload.metadata) === undefined &&
+      !kinds.includes('sharing'))
   const timeline = [...faults, ...drawLapses(seed, workload, span)].filter(isAllowed).sort((a, b) => a.at - b.at)
   // With `expectPeers`, peers must agree even if faults hit during startup, so move the first two faults there.
   if (workload.names?.expectsPeers) for (const event of timeline.slice(0, 2)) event.at = Math.floor(event.at / 20)

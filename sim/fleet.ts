@@ -26,8 +26,10 @@ export class Fleet {
   constructor(world: World, history: History, { peers, workload, mixed }: Pick<Plan, 'peers' | 'workload' | 'mixed'>) {
     this.world = world
     this.history = history
-    const { amnesic = [], names, kafka, gateways } = workload
-    this.needsMajority = Boolean(kafka || gateways?.queues.some(({ kind }) => kind === 'quorum' || kind === 'fifo'))
+    const { amnesic = [], names, kafka, gateways, metadata } = workload
+    this.needsMajority = Boolean(
+      kafka || metadata || gateways?.queues.some(({ kind }) => kind === 'quorum' || kind === 'fifo'),
+    )
     const expectPeers =
       names?.expectsPeers || this.needsMajority ? peers.filter(({ role }) => role !== 'guest').length : 1
     const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
@@ -39,6 +41,8 @@ export class Fleet {
       const peer = world.addPeer({
         name,
         ...(mixed === undefined ? { expectPeers } : isServer(plan) && ofServers),
+        ...(metadata && { mesh: 'metadata' }),
+        ...(metadata && isServer(plan) && { neverAlone: true, production: metadata.production }),
         amnesic: amnesic.includes(name),
         join: join.map((other) => ({ address: `/memory/${other}` })),
         ...(role === undefined ? {} : { role }),
@@ -52,6 +56,7 @@ export class Fleet {
         history.deletions.learn(name, entry)
         history.logNames.learn(name, entry)
         history.gateways.learn(name, entry)
+        history.metadata.learn(entry)
       }
       peer.onBatch = (batch) => {
         const { head } = batch

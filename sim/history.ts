@@ -13,6 +13,7 @@ import { GatewayHistory } from './workload/gateway/history.ts'
 import { GroupHistory } from './workload/group/history.ts'
 import { KafkaHistory } from './workload/kafka/history.ts'
 import { LogHistory } from './workload/log/history.ts'
+import { MetadataHistory } from './workload/metadata/history.ts'
 import { MqttHistory } from './workload/mqtt/history.ts'
 import { NameHistory } from './workload/name/history.ts'
 import { RequestHistory } from './workload/request/history.ts'
@@ -144,6 +145,7 @@ export class History {
   readonly deletions: DeletionHistory
   readonly logs: LogHistory
   readonly logNames: NameHistory
+  readonly metadata = new MetadataHistory()
   readonly gateways: GatewayHistory
   readonly work = new WorkHistory()
   readonly kafka: KafkaHistory

@@ -49,6 +49,7 @@ export const workloadKinds = [
   'mqtt',
   'sharing',
   'rebalance',
+  'metadata',
 ] as const
 /** One of `workloadKinds`. */
 export type WorkloadKind = (typeof workloadKinds)[number]
@@ -227,6 +228,8 @@ export interface WorkloadPlan {
   gateways?: GatewaysPlan
   kafka?: KafkaPlan
   mqtt?: MqttPlan
+  /** Without `production`, the servers run with `neverAlone`. */
+  metadata?: { production: boolean }
 }
 
 /** AMQP and SQS clients. All queues share one dead-letter queue, which a client on the peer `deadReader` consumes. */

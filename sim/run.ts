@@ -209,7 +209,7 @@ class Run {
       files.set(simPeer.name, new Set(simPeer.disk.paths()))
       views.set(simPeer.name, view)
     }
-    if (this.#plan.workload.gateways !== undefined) await this.#countUnacknowledged()
+    if ((this.#plan.workload.gateways ?? this.#plan.workload.metadata) !== undefined) await this.#countUnacknowledged()
   }
 
   async #countUnacknowledged(): Promise<void> {

@@ -30,6 +30,7 @@ export type PromiseName =
   | 'G7'
   | 'G8'
   | 'G9'
+  | 'G10'
   | 'quorum'
   | 'fifo'
   | 'deletion'

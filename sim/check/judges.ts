@@ -22,6 +22,7 @@ import {
 } from './judge.ts'
 import { Kafka } from './kafka.ts'
 import { Latency } from './latency.ts'
+import { Metadata } from './metadata.ts'
 import { Mqtt } from './mqtt.ts'
 import { Named } from './named.ts'
 import { Ordered } from './ordered.ts'
@@ -75,6 +76,7 @@ export class Judges {
       ['G9', new Ordered(evidence)],
       ['G9', new Named(evidence)],
       ['G9', new Kafka(evidence)],
+      ['G10', new Metadata(evidence)],
       ['deletion', this.#deleted],
     ]
   }

@@ -1,8 +1,9 @@
-/** All mutants. A mutant is a planted bug that breaks one of the guarantees G1 to G9, or the rules for deletion. */
+/** All mutants. A mutant is a planted bug that breaks one of the guarantees G1 to G10, or the rules for deletion. */
 import { confirmationMutants } from './confirmation.ts'
 import { gatewayMutants } from './gateways.ts'
 import { groupMutants } from './group.ts'
 import { kafkaMutants } from './kafka.ts'
+import { metadataMutants } from './metadata.ts'
 import type { Mutant } from './mutant.ts'
 import { nameMutants } from './names.ts'
 import { queueMutants } from './queue.ts'
@@ -21,6 +22,7 @@ export const mutants: readonly Mutant[] = [
   ...queueMutants,
   ...registryMutants,
   ...nameMutants,
+  ...metadataMutants,
   ...gatewayMutants,
   ...kafkaMutants,
   ...sharingMutants,

@@ -6,7 +6,7 @@ export interface Mutant {
   /** The source text to replace. It must occur in the file exactly once. */
   find: string
   replace: string
-  breaks: `G${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9}` | 'deletion'
+  breaks: `G${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10}` | 'deletion'
   /**
    * The workload that can detect the bug. The default is `group` for bugs that break G7. For other guarantees, the seed
    * selects the workload.
@@ -31,6 +31,7 @@ export type RunKind =
   | 'mqtt'
   | 'selectors'
   | 'commits'
+  | 'metadata'
   | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {

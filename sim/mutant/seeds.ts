@@ -44,6 +44,7 @@ function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual'>): Wish {
   const small = { peers: 3 + (seed % 4), seconds: 50 }
   if (isFocus(runKind)) return { ...small, workload: [runKind === 'loan' ? 'queue' : 'group'], focus: runKind }
   if (runKind === 'deletion' || runKind === 'log') return { peers: 3, seconds: 20, workload: [runKind] }
+  if (runKind === 'metadata') return { seconds: 20, faults: links, workload: [runKind] }
   if (runKind === 'names') return { ...small, seconds: 20, workload: [runKind] }
   if (['gateways', 'kafka', 'sharing', 'mqtt', 'selectors', 'commits'].includes(runKind))
     return { seconds: 20, workload: [runKind] }

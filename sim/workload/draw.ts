@@ -166,6 +166,9 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   mqtt: ({ seed, plan }) => {
     plan.mqtt = drawMqtt(new Rng(`${seed}/mqtt`))
   },
+  metadata: ({ seed, plan }) => {
+    plan.metadata = { production: new Rng(`${seed}/metadata`).chance(0.7) }
+  },
   names: ({ seed, plan }) => {
     const random = new Rng(`${seed}/names`)
     plan.names = {

@@ -16,6 +16,7 @@ import { KafkaClients } from './kafka/clients.ts'
 import { takePart } from './log/member.ts'
 import { runOperator } from './log/operator.ts'
 import { LogWriter, readLog } from './log/writer.ts'
+import { MetadataService } from './metadata/service.ts'
 import { MqttClients } from './mqtt/clients.ts'
 import { Namer } from './name/namer.ts'
 import { Publisher } from './pubsub/publisher.ts'
@@ -98,6 +99,8 @@ export class Workload {
     if (kinds.includes('selectors'))
       runSelectors(application(), this.#plan, () => isServed({ plan: this.#plan, history: this.#stage.history }))
     if (peer instanceof SimPeer && kinds.includes('rebalance')) background(runOperator(application(), peer, this.#plan))
+    if (peer instanceof SimPeer && kinds.includes('metadata'))
+      background(new MetadataService(this.#stage, this.#plan, peer).run())
     if (kinds.includes('commits')) runCommits(application())
     if (kinds.includes('sharing')) background(runSharing(application(), this.#plan))
     if (peer instanceof SimPeer && gateways !== undefined)

@@ -29,6 +29,7 @@ const runs: [WorkloadKind[], Record<string, number>][] = [
   [['mqtt'], { 'confirmed MQTT messages survive': 20 }],
   [['sharing'], { [appends]: 40 }],
   [['rebalance', 'log'], { [appends]: 10 }],
+  [['metadata'], { 'confirmed messages follow a confirmed binding': 20 }],
 ]
 
 test('every workload has a run', () => {

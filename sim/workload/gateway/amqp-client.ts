@@ -1,4 +1,5 @@
 /** An AMQP client with one channel. The simulator cannot use RabbitMQ client libraries, which wait in real time. */
+import { hash } from 'node:crypto'
 import { awaitedElsewhere } from '../../../node/base/tasks.ts'
 import {
   ByteReader,
@@ -25,6 +26,12 @@ export interface AmqpMessage {
   readonly properties: Properties
   readonly text: string
 }
+
+/** The hash of every client's password, `any`. Checking a password with scrypt would take real time. */
+export const passwordHash = {
+  algorithm: 'sha256',
+  salted: Buffer.concat([Buffer.from('salt'), hash('sha256', 'saltany', 'buffer')]).toString('base64'),
+} as const
 
 const frameMax = 2 ** 17
 const basicClass = 60
@@ -56,12 +63,12 @@ export class AmqpClient {
   }
 
   /** Resolves when the channel is open and in confirm mode. */
-  static async connect(accept: (stream: ByteStream) => void, random: Rng): Promise<AmqpClient> {
+  static async connect(accept: (stream: ByteStream) => void, random: Rng, user = 'any'): Promise<AmqpClient> {
     const client = new AmqpClient(random)
     accept(client.#pipe)
     client.#pipe.send(Buffer.from('AMQP\0\0\x09\x01', 'latin1'))
     await client.#nextAnswer()
-    await client.call('connection.start-ok', { mechanism: 'PLAIN', response: Buffer.from('\0any\0any') })
+    await client.call('connection.start-ok', { mechanism: 'PLAIN', response: Buffer.from(`\0${user}\0any`) })
     client.send('connection.tune-ok', { frameMax })
     await client.call('connection.open', { virtualHost: '/' })
     await client.call('channel.open', {})
