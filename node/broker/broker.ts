@@ -259,6 +259,11 @@ export class Broker {
     )
   }
 
+  /** Throws `InvalidTopic` if only a temporary queue has this stored name. */
+  requireDurable(queue: TopicName): void {
+    this.#parts.queues.requireDurable(queue)
+  }
+
   /** Whether a temporary queue has this stored name (the name with the namespace's prefix). */
   isTemporary(queue: string): boolean {
     return this.#parts.temporary.has(queue)

@@ -130,8 +130,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     if (!this.#isCreated && (options.engine === 'log' || options.deadLetter !== undefined)) {
       return this.#sharedCreate()
     }
-    // Neither permissions nor quotas limit the token, so its sends need not wait.
-    if (!owner.link.endpoint.authorization.startsWith('Basic ')) return undefined
+    // The peer checks the permissions and quotas, and that no temporary queue has the name.
     return checks.marking(this.name, async () => {
       // An earlier version lacks this route.
       await owner.ask('POST /v1/queue/mark', { queue: this.name }).catch(expecting((error) => hasStatus(error, 404)))

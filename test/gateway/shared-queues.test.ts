@@ -172,4 +172,14 @@ test('an administrator imports and exports every vhost, and needs rights for its
   assert.is((await ask('DELETE', 'queues/shop/orders/contents')).status, 401)
 })
 
+test("a connected program cannot send to a temporary queue's name", async ({ use }) => {
+  const peer = await peerOf(use)
+  const channel = await amqp.channelTo(use, await amqp.endpointOf(use, peer))
+  await channel.assertQueue('replies', { durable: false, autoDelete: true })
+  const { address, token } = use(await startGateway({ peer, listen: '127.0.0.1:0' }))
+  const client = use(await connectPeer({ api: address, token }))
+  assert.is(await codeOf(client.queue('replies').send('lost')), 'InvalidTopic')
+  assert.equal(await peer.topics(), [])
+})
+
 test.run()

@@ -110,3 +110,7 @@ function wrongWith(name: string, own: boolean): string | undefined {
   if (hasWildcard(name)) return 'is a pattern, which only `subscribe` and `group` read: name one topic here'
   return 'is not allowed: use A-Z a-z 0-9 _ - in levels separated by single dots'
 }
+
+export const groupNameMax = 100
+/** If a topic's name is longer than this, its control topics may be named by a hash instead of by topic and group. */
+export const readableTopicMax = limits.topicBytesMax - '$groups.'.length - '.'.length - groupNameMax

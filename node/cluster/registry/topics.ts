@@ -3,7 +3,14 @@ import { z } from 'zod'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { getOrAdd, memoized } from '../../base/wire/maps.ts'
-import { hasWildcard, isLogTopic, isTopicName, passingKindOf, passingTopicOf } from '../../base/wire/topic.ts'
+import {
+  hasWildcard,
+  isLogTopic,
+  isTopicName,
+  passingKindOf,
+  passingTopicOf,
+  readableTopicMax,
+} from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
 import { logCleaning } from './log-cleaning.ts'
@@ -53,6 +60,8 @@ export const storedSettings = z.looseObject({
   inherits: backlogRules.optional(),
   /** For a terminated log: the end offset of each partition. */
   terminatedAt: z.array(z.number()).optional(),
+  /** For a group's control topic that is named by a hash: the group's topic. */
+  parent: z.string().optional(),
   /** What only the gateway for Pulsar interprets. Kafka's clients replace `properties` as a whole. */
   pulsar: z.record(z.string(), z.unknown()).optional(),
 })
@@ -79,22 +88,26 @@ export const topicKinds: EntryKind[] = [
 
 const deletionNameOf = memoized((topic: TopicName) => `${goneEntries}${topic}`)
 
+/** A deletion must be dated after the topic's newest record, even if the publisher's clock is ahead of ours. */
+export interface RecordTimes {
+  /** Returns the timestamp of the newest record on this peer. */
+  newestTime(topic: TopicName): number
+  /** The same for the other peers that store the topic and answer in time. */
+  newestElsewhere(topic: TopicName): Promise<number>
+}
+
 export class TopicRegistry {
   readonly #registry: Registry
   readonly #view: Pick<View, 'write' | 'current'>
-  readonly #newestTime: (topic: TopicName) => number
+  readonly #records: RecordTimes
   /** Caches the parsed settings, because retention reads them every few seconds. */
   readonly #parsed = new WeakMap<Entry, StoredSettings>()
   readonly #copies = new WeakMap<Entry, SafeCopies>()
 
-  /**
-   * `newestTime` returns the timestamp of the topic's newest record on this peer. A deletion must be dated after that
-   * record, even if the publisher's clock is ahead of ours.
-   */
-  constructor(registry: Registry, view: Pick<View, 'write' | 'current'>, newestTime: (topic: TopicName) => number) {
+  constructor(registry: Registry, view: Pick<View, 'write' | 'current'>, records: RecordTimes) {
     this.#registry = registry
     this.#view = view
-    this.#newestTime = newestTime
+    this.#records = records
   }
 
   /** Returns the time in ms up to which the topic's records are deleted, or 0 if the topic was never deleted. */
@@ -112,7 +125,7 @@ export class TopicRegistry {
 
   async deleteSubscription(topic: TopicName, name: string): Promise<void> {
     await this.#view.current()
-    const newest = this.#newestTime(passingTopicOf('$cursors.', topic))
+    const newest = this.#records.newestTime(passingTopicOf('$cursors.', topic))
     await this.#view.write(await this.#registry.put(`${goneEntries}${topic}/${name}`, '', newest))
   }
 
@@ -123,10 +136,26 @@ export class TopicRegistry {
   }
 
   async delete(topic: TopicName): Promise<void> {
-    const waiting = this.#view.current()
-    if (waiting !== undefined) await waiting
-    const after = Math.max(this.#newestTime(topic), this.#registry.get(`${topicEntries}${topic}`)?.time ?? 0)
+    const waiting = this.#view.current()?.then(() => this.#records.newestElsewhere(topic))
+    const elsewhere = waiting === undefined ? 0 : await waiting
+    const settings = this.#registry.get(`${topicEntries}${topic}`)
+    const after = Math.max(this.#records.newestTime(topic), elsewhere, settings?.time ?? 0)
     await this.#view.write(await this.#registry.put(`${goneEntries}${topic}`, '', after))
+    await Promise.all(this.#hashedUnder(topic).map((control) => this.delete(control)))
+  }
+
+  /** Lets the deletion of a topic find its control topic, if that is named by a hash. */
+  setParent(control: TopicName, parent: TopicName): void {
+    if (parent.length <= readableTopicMax || parentOf(control) === parent) return
+    if (this.isDeleted(control) || this.settings(control).parent === parent) return
+    const writing = this.#write(control, { parent }).then((entry) => this.#view.write(entry))
+    this.#registry.tasks.run('name the topic of a group', writing, operatingErrors)
+  }
+
+  #hashedUnder(topic: TopicName): TopicName[] {
+    if (topic.length <= readableTopicMax) return []
+    const controls = Array.from(this.#registry.names(topicEntries), (name) => name.slice(topicEntries.length))
+    return (controls as TopicName[]).filter((control) => this.settings(control).parent === topic)
   }
 
   /** If the topic was deleted, recreates it with default settings. */

@@ -173,6 +173,8 @@ export interface ApiBroker {
   addSchedule(message: AddressedMessage, schedule: Schedule, user: string | undefined): Promise<string>
   /** Whether a dead-letter topic exists. Looking into a missing one would create a queue. */
   hasDeadLetters(topic: string): Promise<boolean>
+  /** Throws `InvalidTopic` if a temporary queue has the name. */
+  requireDurable(queue: TopicName): void
   /** Records that the topic is a queue. */
   onSent(queue: TopicName): void
   /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
@@ -233,6 +235,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
       if (hasWildcard(on) || local.broker?.catalog.kindsOf(on as TopicName).length !== 0) return true
       return (await peer.topics()).some(({ name }) => name === on)
     },
+    requireDurable: (queue) => local.broker?.requireDurable(queue),
     onSent: (queue) => local.broker?.intake.onSent(queue),
     withRules: (on, records) => local.broker?.intake.withRules(on, records) ?? records,
     roomCheckOf: (on) => {

@@ -1,12 +1,8 @@
 /** Builds and parses the names of control topics, which have the form `$groups.TOPIC.GROUP`. */
-import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
 import { passingTopicOf } from '../../base/wire/topic.ts'
-import { groupNameMax } from './settings.ts'
 
 export const controlPrefix = '$groups.'
-/** If a topic's name is longer than this, its control topics may be named by a hash instead of by topic and group. */
-export const readableTopicMax = limits.topicBytesMax - controlPrefix.length - '.'.length - groupNameMax
 
 export interface GroupPlace {
   control: TopicName

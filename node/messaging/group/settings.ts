@@ -6,7 +6,7 @@ import { checkWhere } from '../../base/message/where.ts'
 import type { GroupOptions, GroupPosition, GroupSettings, TopicName } from '../../base/types.ts'
 import { checkObject, checkOptions, invalidOption } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
-import { hasWildcard, parseTopic } from '../../base/wire/topic.ts'
+import { groupNameMax, hasWildcard, parseTopic } from '../../base/wire/topic.ts'
 
 /** The name of the group that turns a topic into a queue. Applications cannot use this name. */
 export const queueGroup = '_queue'
@@ -61,7 +61,6 @@ export type GroupChange = Partial<Pick<GroupSettings, (typeof changeableSettings
 /** The settings that are fixed when a group is created, because all members must agree on them. */
 const fixedSettings = ['type', 'leaseMs', 'quorum', 'where'] as const
 
-export const groupNameMax = 100
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 
 /** The rules of a queue that hold deliveries back. */

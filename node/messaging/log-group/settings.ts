@@ -4,7 +4,8 @@ import { limits } from '../../base/limits.ts'
 import type { LogGroupOptions, StartPosition, TopicName } from '../../base/types.ts'
 import { checkOptions, invalidOption } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
-import { checkDeadLetter, commonShape, groupNameMax, leaseShape } from '../group/settings.ts'
+import { groupNameMax } from '../../base/wire/topic.ts'
+import { checkDeadLetter, commonShape, leaseShape } from '../group/settings.ts'
 
 const position = z.union([z.enum(['earliest', 'latest']), z.date()])
 

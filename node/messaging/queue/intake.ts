@@ -6,6 +6,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import { retainedText, sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
+import type { LengthLimit } from '../topic/sender.ts'
 import type { Catalog } from './catalog.ts'
 import { FirstSends } from './first-sends.ts'
 import { headersOf, noDelay } from './headers.ts'
@@ -110,6 +111,15 @@ export class Intake {
   isRefusing(queue: TopicName): boolean {
     const rules = this.#options.catalog.rulesOf(queue) ?? noRules
     return isRefusing(rules) && !this.#isLeftToLeader(queue, rules)
+  }
+
+  lengthLimitOf(queue: TopicName): LengthLimit | undefined {
+    if (!this.isRefusing(queue)) return undefined
+    const rules = this.#options.catalog.rulesOf(queue) ?? noRules
+    return {
+      hasRoom: async (...more) => !hasNoRoom(rules) && this.#options.hasRoom(queue, ...more),
+      requireRoom: ({ headers = {}, ...record }) => this.requireRoom(queue, { ...record, headers }),
+    }
   }
 
   /** The leader of a log checks the length as it appends, which is exact. */

@@ -102,10 +102,14 @@ export class Queues {
   queue<T>(text: string, options: QueueOptions<CodecName> = {}): Queue<T> {
     const name = parseTopic(text)
     const { codec, engine, ...checked } = checkQueueOptions(name, options)
-    if (!this.rules.catalog.has(name) && this.#options.isTemporary(name)) throw inMemoryError(name)
+    this.requireDurable(name)
     if (engine === 'classic' && this.engines.logs.has(name))
       throw invalidOption('engine', `is classic, but queue ${name} is on a log: leave the option out`)
     return this.#queue<T>(name, checked, codecOf(codec), { engine, isAsked: true })
+  }
+
+  requireDurable(name: TopicName): void {
+    if (!this.rules.catalog.has(name) && this.#options.isTemporary(name)) throw inMemoryError(name)
   }
 
   #openForCaller(name: TopicName, checked: CheckedGroupOptions, isAsked: boolean): ClassicQueue {

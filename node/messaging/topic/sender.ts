@@ -30,12 +30,20 @@ export interface Outcomes {
   onFailed(first: number, count: number, error: unknown): void
 }
 
+/** The length limit of a queue that refuses messages, if the sender must check it. */
+export interface LengthLimit {
+  hasRoom(bytes: number, count: number): Promise<boolean>
+  /** Rejects with `QueueTooLong`. */
+  requireRoom(record: RecordInput): Promise<void>
+}
+
 export interface SenderParts {
   name: TopicName
   codec: Codec
   writer(): RecordWriter
   /** Undefined for Grapevine's own records, which no schema may refuse. */
   gate?: SchemaGate | undefined
+  limit?(): LengthLimit | undefined
   confirmTimeoutMs: number
   /** See `Clock.breathe`. */
   breathe(): Promise<void> | undefined
@@ -134,6 +142,9 @@ export class Sender<T> {
     checkNames('publishMany', options)
     checkValues(values)
     const bulk = new Bulk(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), options.onProgress)
+    // Nothing may refuse Grapevine's own records, such as the writes of a commit.
+    bulk.isForced = this.#parts.gate === undefined
+    bulk.limit = bulk.isForced ? undefined : this.#parts.limit?.()
     try {
       if (Symbol.asyncIterator in values) {
         await this.#addAsTheyCome(bulk, values)
@@ -142,7 +153,7 @@ export class Sender<T> {
         let queued = 0
         for (const each of values) {
           let record = this.#outgoing(each)
-          if (this.#isGuarded) record = await this.#fitting(record)
+          if (this.#isGuarded || bulk.limit !== undefined) record = await this.#admitted(record, bulk)
           if (!this.#offer(bulk, record)) await this.#addLater(bulk, copyOf(record))
           if (bulk.error !== undefined) break
           if (++queued % turnRecords > 0) continue
@@ -169,7 +180,7 @@ export class Sender<T> {
     const adding = (async () => {
       for await (const each of { [Symbol.asyncIterator]: () => iterator }) {
         let record = this.#outgoing(each)
-        if (this.#isGuarded) record = await this.#fitting(record)
+        if (this.#isGuarded || bulk.limit !== undefined) record = await this.#admitted(record, bulk)
         if (!this.#offer(bulk, record)) await this.#addLater(bulk, copyOf(record))
         if (bulk.error !== undefined) break
       }
@@ -191,9 +202,15 @@ export class Sender<T> {
     return gate?.check([this.name], value, headers)
   }
 
-  async #fitting(record: RecordInput): Promise<RecordInput> {
+  async #admitted(record: RecordInput, bulk: Bulk): Promise<RecordInput> {
     const copy = copyOf(record)
-    await this.#check(copy)
+    if (this.#isGuarded) await this.#check(copy)
+    const { limit } = bulk
+    if (limit === undefined || (await limit.hasRoom(bulk.queuedBytes + copy.value.length, bulk.queued + 1))) return copy
+    // The queue's length may already include some of the queued records.
+    bulk.isFilling = false
+    while (bulk.queued > 0) await bulk.changes.next()
+    await limit.requireRoom(copy)
     return copy
   }
 
@@ -295,8 +312,8 @@ class Each implements Sink {
 
 /** The sink of `publishMany`. It keeps counters instead of a promise per record. */
 class Bulk implements Sink {
-  /** `publishMany` has never checked the length of a queue, and nothing may refuse the writes of a commit. */
-  readonly isForced = true
+  isForced = false
+  limit: LengthLimit | undefined
   readonly confirm: Confirm
   readonly timeoutMs: number
   readonly #onProgress: ((progress: PublishManyResult) => void) | undefined

@@ -47,7 +47,7 @@ import type { ReplicaPlacement, ReplicaPlacementOptions } from './placement.ts'
 import type { RecordWriter } from './publisher.ts'
 import { Publishers } from './publishers.ts'
 import type { SchemaGate } from './schema-gate.ts'
-import { Sender } from './sender.ts'
+import { type LengthLimit, Sender } from './sender.ts'
 import { changed, settingsOf } from './settings.ts'
 import { StallAlerts } from './stall-alerts.ts'
 import { joinMs, SubscriptionStart } from './subscription-start.ts'
@@ -77,6 +77,7 @@ export interface TopicsOptions
   secondDisk: SecondDisk
   joining: Joining
   view: View
+  lengthLimitOf(topic: TopicName): LengthLimit | undefined
   exchange: Pick<RegistryExchange, 'wasEverLevel' | 'isFetching'>
   traffic: Traffic
   isQueue(topic: TopicName): boolean
@@ -209,6 +210,7 @@ export class Topics {
       gate,
       name: topic,
       codec,
+      limit: () => this.#options.lengthLimitOf(topic),
       writer: () => this.#limited(topic, this.#writerOf(topic), gate === undefined),
       subscribe: (options, its) => this.readers.subscribe(topic, options, its),
       respond: (handler, options) => this.#options.respond(topic, codec, handler, options),
@@ -236,7 +238,7 @@ export class Topics {
     return this.#options.placement.isFull(topic)
   }
 
-  /** An application's `publishMany` passes a queue's length limit, but not the size limit of the peer. */
+  /** Only Grapevine's own records can pass the size limit of the peer. */
   #limited(topic: TopicName, writer: RecordWriter, isInternal = true): RecordWriter {
     const refusal = this.#options.refusalOf(topic)
     if (refusal !== undefined) return new FullWriter(writer, refusal, isInternal)

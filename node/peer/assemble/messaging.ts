@@ -20,6 +20,7 @@ import { DeadLetters } from '../../messaging/routing/dead-letters.ts'
 import { Routing } from '../../messaging/routing/routing.ts'
 import { topicPrefixes } from '../../messaging/subject/parts.ts'
 import { Subjects } from '../../messaging/subject/subjects.ts'
+import { serveNewestTimes } from '../../messaging/topic/newest-times.ts'
 import { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import { SchemaGate } from '../../messaging/topic/schema-gate.ts'
 import { Topics } from '../../messaging/topic/topics.ts'
@@ -81,6 +82,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     },
   })
   onClose(() => placement.close())
+  serveNewestTimes({ calls: network.calls, placement })
   const joins = options.join.length + options.names.length > 0
   const gate: SchemaGate = new SchemaGate({
     registry: entries,
@@ -97,6 +99,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
       if (isOwn(topic) && !topic.startsWith(topicPrefixes.messages)) return undefined
       return store.space.isLow || members.areLowOnDisk ? store.space.refusal(topic) : network.joining.refusal
     },
+    lengthLimitOf: (topic) => queues.rules.intake.lengthLimitOf(topic),
     isStrictQueue: (topic) => queues.engines.shouldMigrate(topic),
     logQueueOf: (topic) => logs.queues.open(topic),
     logQueueNames: () => logs.queues.names(),

@@ -34,6 +34,7 @@ import { soleConsumerKind } from '../../messaging/queue/sole-consumers.ts'
 import { Absences } from '../../messaging/queue/temporary/absences.ts'
 import { routingKinds } from '../../messaging/routing/entries.ts'
 import { subjectBindingKind } from '../../messaging/subject/bindings.ts'
+import { newestElsewhere } from '../../messaging/topic/newest-times.ts'
 import { requiredSchemaKind } from '../../messaging/topic/schema-gate.ts'
 import { encodeFriendFrame } from '../../network/friends/frame.ts'
 import { createFriends, type Friends } from '../../network/friends/friends.ts'
@@ -216,13 +217,15 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     },
   })
   onClose(() => pulses.close())
-  const registry = new TopicRegistry(entries, view, (topic) =>
-    Math.max(
-      later().placement.newestTime(topic),
-      later().routing.newestTime(topic),
-      later().logs.queues.catalog.find(topic)?.since ?? 0,
-    ),
-  )
+  const registry = new TopicRegistry(entries, view, {
+    newestTime: (topic) =>
+      Math.max(
+        later().placement.newestTime(topic),
+        later().routing.newestTime(topic),
+        later().logs.queues.catalog.find(topic)?.since ?? 0,
+      ),
+    newestElsewhere: (topic) => newestElsewhere({ calls, clock, placement: later().placement }, topic),
+  })
   const queueRegistry = new QueueRegistry(entries, registry, tell)
   const calls = new Calls({ me: host.id, clock, random, friends: () => friends })
   const isAnswered = () => friends.isJoinAnswered || assembly.discoveries.some((each) => each.isAnswered)

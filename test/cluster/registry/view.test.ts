@@ -288,6 +288,31 @@ for (const repair of ['removing the others', 'turning production off'])
     assert.is(await bind(), 'accepted')
   })
 
+story('a deletion covers the records of a peer whose clock is ahead', production, async ({ world, hosts, add }) => {
+  const app = await add({ role: 'guest', production: undefined })
+  await on(app, (peer) => peer.topic('news').delete())
+  hosts[2].skewMs = 30_000
+  await on(hosts[2], (peer) => peer.topic('news').publish('old'))
+  await world.sleep(1_000)
+  await on(app, (peer) => peer.topic('news').delete())
+  await on(hosts[0], (peer) => peer.topic('news').publish('new'))
+  const first = await on(hosts[1], (peer) =>
+    peer.topic('news').subscribe({ from: 'earliest' })[Symbol.asyncIterator]().next(),
+  )
+  assert.is(first.value.value, 'new')
+})
+
+story('a group starts anew after its topic with a long name was deleted', {}, async ({ world, hosts: [a, b] }) => {
+  const name = 'x'.repeat(240)
+  const typeOf = (host, type) =>
+    on(host, async (peer) => (await peer.topic(name).group('billing', { type }).status()).settings.type)
+  assert.is(await typeOf(a, 'exclusive'), 'exclusive')
+  await world.sleep(2_000)
+  await on(b, (peer) => peer.topic(name).delete())
+  await world.sleep(2_000)
+  assert.is(await typeOf(b, 'shared'), 'shared')
+})
+
 story('the barrier adds no round trip to a publish of a busy peer', production, async (mesh) => {
   const { world, hosts } = mesh
   await setUp(mesh, { kind: 'durable' })

@@ -141,6 +141,13 @@ both('a full queue refuses', { maxLength: 2, overflow: 'reject-publish' }, async
   await a.send(3)
 })
 
+both('a full queue refuses the rest of a bulk', { maxLength: 5, overflow: 'reject-publish' }, async ([a, b], world) => {
+  await a.send(0)
+  const bulk = world.peers[0].topic('jobs').publishMany(range(20, 1).map((value) => ({ value })))
+  assert.is((await refusal(bulk)).code, 'QueueTooLong')
+  assert.equal(sorted(valuesOf(await takeAll(b))), range(5))
+})
+
 both('a full queue drops its head', { maxLength: 2, keepDropped: true }, async ([a, b], world) => {
   for (const n of range(5)) await a.send(n)
   await world.until(async () => (await b.stats()).dead === 3)

@@ -81,6 +81,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
     'POST /v1/queue/mark': async ({ body }) => {
+      broker.requireDurable(parseTopic(body.queue))
       broker.onSent(parseTopic(body.queue))
       return {}
     },

@@ -33,6 +33,7 @@ export class Opener {
     const latest = options.group === queueGroup ? undefined : topics.latest(topic)
     const log = await this.#carry(topic)
     const messages = await this.#carry(control)
+    registry.setParent(control, topic)
     // Fetch the existing records from friends before delivery starts. Otherwise we could deliver a record ahead of one
     // that has a higher priority, or ahead of an earlier record with the same key.
     this.#core.arriving = parts.sync.settled(topic, arriveMs, 'level')
