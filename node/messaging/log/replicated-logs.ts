@@ -383,8 +383,9 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     for (const [publisher, { topic, appender }] of this.appenders) {
       if (appender.pending === 0) this.appenders.delete(publisher)
       else appender.tick()
-      // A peer without a replica learns of a new leader only by asking.
-      if (appender.hasSentAll) this.findLeader(topic)
+      // A peer without a replica learns of a new leader only by asking, and the old leader may still be reachable.
+      if (appender.isOverdue) this.leaders.seek(topic)
+      else if (appender.hasSentAll) this.findLeader(topic)
     }
     this.registers.requests.tick()
     this.calls.tick()

@@ -99,6 +99,14 @@ export class Appender {
     return this.#pending.size > 0 && this.#unsent >= this.#next
   }
 
+  /** Whether the leader has been silent for so long that it may have handed over with our records in its queue. */
+  get isOverdue(): boolean {
+    const silentMs = this.#options.clock.now() - this.#answeredAt
+    return (
+      this.hasSentAll && silentMs > stretchedMs(2 * limits.logTickMs, limits.logVoteTrips, this.#options.roundTripMs())
+    )
+  }
+
   /** Appends one record and resolves with its offset. Throws `RecordTooLarge` or `QueueFull`. */
   append(record: Omit<RecordInput, 'time'>, expect: Expect, timeoutMs: number): Promise<number> {
     recordSize(record)
