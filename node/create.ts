@@ -7,7 +7,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { kindOf, LogLimit } from './base/diagnosis/log-limit.ts'
 import { limits } from './base/limits.ts'
-import type { Ports, StateDb, Timers } from './base/ports.ts'
+import type { Ports, StateLevel, Timers } from './base/ports.ts'
 import { expecting, isSystemError } from './base/tasks.ts'
 import type { Peer } from './base/types.ts'
 import { isLoopback } from './network/host/address.ts'
@@ -81,7 +81,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
  * Opens the state database, and checks that the data directory may be used in this cluster. The check runs before the
  * peer reads any records or connects to any other peer.
  */
-async function openClaimed(options: CheckedOptions): Promise<StateDb> {
+async function openClaimed(options: CheckedOptions): Promise<StateLevel> {
   const state = await openState(options.data, systemClock)
   try {
     // A peer that has only an invite with a ticket learns its cluster later, and runs the check then.

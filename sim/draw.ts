@@ -1,7 +1,7 @@
 /** Generates the random plan of a run from a seed. The ranges are guesses about which conditions expose bugs. */
 
 import { drawFaults, drawLapses } from './fault/draw.ts'
-import type { FaultEvent } from './fault/kinds.ts'
+import type { FaultEvent, FaultKind } from './fault/kinds.ts'
 import { focusOn } from './focus.ts'
 import type { PeerPlan, Plan, Strain, Wish, WorkloadKind } from './plan.ts'
 import { withRouters } from './routers.ts'
@@ -32,6 +32,8 @@ const livenessMs = 120_000
 
 /** Faults begin after this time, or after a third of a short run, so that they hit a cluster that has formed. */
 const warmUpMs = 10_000
+/** The faults that the first draw does not know. */
+const laterKinds: readonly FaultKind[] = ['metadata', 'bridge']
 /** The share of runs without a warm-up, which test faults during the start. */
 const coldShare = 0.15
 
@@ -72,7 +74,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
     for (const peer of peers) delete peer.role
   const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   if (wish.faults !== 'none' && (wish.faults?.includes('partition') ?? true)) drawn.push(...cuts)
-  const faults = drawn.filter(({ kind }) => !wish.without?.includes(kind))
+  const without = [...(wish.without ?? []), ...(isFirstDraw && wish.faults === undefined ? laterKinds : [])]
+  const faults = drawn.filter(({ kind }) => !without.includes(kind))
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
   const isAllowed = ({ kind }: FaultEvent) =>
     kind !== 'rollback' ||

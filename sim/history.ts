@@ -106,6 +106,8 @@ export interface PeerNote {
   position?: number
   /** Whether the flipped bit lay outside all intact batches. */
   missedBatches?: boolean
+  /** Whether the peer can tell this damage of its state database from a power cut. */
+  isEvident?: boolean
   /** The topics whose files were hit. Unknown in runs with real processes. */
   topics?: string[]
 }
@@ -118,6 +120,7 @@ export function hits({ what, topics }: PeerNote, topic: string): boolean {
 /** The texts of `lost` notes after which the peer restarts with a new id. */
 export const noDisk = 'it has no disk'
 export const wiped = 'its disk was wiped'
+export const stateDamaged = 'its state database is damaged'
 
 export interface FaultNote {
   event: FaultEvent
@@ -218,7 +221,7 @@ export class History {
     peer: string,
     what: PeerNote['what'],
     text = '',
-    harmed: Pick<PeerNote, 'file' | 'position' | 'missedBatches' | 'topics'> = {},
+    harmed: Pick<PeerNote, 'file' | 'position' | 'missedBatches' | 'isEvident' | 'topics'> = {},
   ): void {
     this.peerNotes.push({ peer, at: this.#now(), what, text, ...harmed })
   }

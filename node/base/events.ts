@@ -10,6 +10,7 @@ import type { PeerEvent } from './types.ts'
 export const severeEvents = [
   'damage-found',
   'damage-lost',
+  'state-damaged',
   'fork',
   'identity-shared',
   'identity-new',

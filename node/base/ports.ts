@@ -5,7 +5,6 @@
 import type { Transport } from '@libp2p/interface'
 import type { WebSocketsComponents } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { AbstractLevel } from 'abstract-level'
 import type { Libp2pOptions } from 'libp2p'
 import type { Tasks } from './tasks.ts'
 import type {
@@ -110,8 +109,58 @@ export interface DiskRoom {
   keepReserve(bytes: number): Promise<void>
 }
 
-/** The database for a peer's metadata, such as subscription cursors and known peers. Its contents can be rebuilt. */
-export type StateDb = AbstractLevel<string | Buffer | Uint8Array, string, Uint8Array>
+export type StateChange = { type: 'put'; key: string; value: Uint8Array } | { type: 'del'; key: string }
+
+export interface StateRange {
+  gt?: string
+  gte?: string
+  lt?: string
+  limit?: number
+  reverse?: boolean
+}
+
+/** Reads from a snapshot of the database, in the order of the keys. */
+export interface StateRows<T> {
+  /** Resolves with at most `size` rows, and with none at the end. */
+  nextv(size: number): Promise<T[]>
+  all(): Promise<T[]>
+  close(): Promise<void>
+  [Symbol.asyncIterator](): AsyncIterator<T>
+}
+
+/**
+ * The database for a peer's metadata, such as votes, settings and subscription cursors. Writes apply in order, and
+ * survive a kill. With `sync`, they also survive a power cut.
+ */
+export interface StateDb {
+  readonly status: 'opening' | 'open' | 'closing' | 'closed'
+  get(key: string): Promise<Uint8Array | undefined>
+  getSync(key: string): Uint8Array | undefined
+  iterator(range?: StateRange): StateRows<[key: string, value: Uint8Array]>
+  keys(range?: StateRange): StateRows<string>
+  put(key: string, value: Uint8Array, options?: { sync?: boolean }): Promise<void>
+  del(key: string, options?: { sync?: boolean }): Promise<void>
+  batch(changes: StateChange[], options?: { sync?: boolean }): Promise<void>
+  clear(range: StateRange): Promise<void>
+  close(): Promise<void>
+}
+
+/** LevelDB, or a stand-in. It does not check its rows, so the store adds the checks. */
+export interface StateLevel extends StateDb {
+  open(): Promise<void>
+  getMany(keys: string[]): Promise<(Uint8Array | undefined)[]>
+  /** Missing if the database is in memory. */
+  readonly files?: StateFiles
+}
+
+export interface StateFiles {
+  /** True if LevelDB could open the files only after its own repair, which can lose rows. */
+  readonly wasRepaired: boolean
+  /** Replaces the database with the one that `fill` writes, and moves the old files to the directory `keptIn`. */
+  replace(keptIn: string, fill: (fresh: StateLevel) => Promise<void>): Promise<void>
+  /** Gives up the files that were kept as the start found them. */
+  release(): Promise<void>
+}
 
 export type NetworkParts = Pick<Libp2pOptions, 'transports' | 'connectionEncrypters' | 'logger'>
 
@@ -160,7 +209,7 @@ export interface Ports<C extends Timers = Clock> {
   random: Random
   disk: Disk
   /** Opens the state database. Rejects with `FolderInUse` if another process has the database open. */
-  openState(): Promise<StateDb>
+  openState(): Promise<StateLevel>
   /**
    * Returns the transports, the encryption and the logger for libp2p. `prologue` is derived from the cluster secret,
    * and a handshake succeeds only if both sides use the same value.

@@ -136,6 +136,8 @@ export interface AccountsOptions {
   hasher: PasswordHasher
   /** Resolves when this peer has fetched the registry from the cluster that it is joining. */
   registryFetched(): Promise<void>
+  /** Whether users may be missing from the registry, because it was damaged. */
+  mayHaveHadUsers?(): boolean
 }
 
 export class Accounts {
@@ -153,10 +155,15 @@ export class Accounts {
   }
 
   /**
-   * Whether the cluster has ever had a user. This stays true after the last user is deleted, because that deletion must
-   * not open the ports to everyone.
+   * Whether the cluster has ever had a user. This stays true after the last user is deleted, or lost, because
+   * that must not open the ports to everyone.
    */
   get areUsed(): boolean {
+    return this.areKnown || this.#options.mayHaveHadUsers?.() === true
+  }
+
+  /** Whether the registry has a user, or remembers a deleted user. */
+  get areKnown(): boolean {
     return this.#known.size > 0
   }
 

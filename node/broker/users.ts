@@ -26,7 +26,7 @@ import {
 
 export interface MeshUsersOptions
   extends Pick<RegistrySync, 'tell'>,
-    Pick<AccountsOptions, 'registry' | 'registryFetched'> {
+    Pick<AccountsOptions, 'registry' | 'registryFetched' | 'mayHaveHadUsers'> {
   view: Pick<View, 'current'>
   random: Random
   clock: Clock

@@ -4,7 +4,7 @@
  */
 
 import type { PeerEvent } from '../../node/index.ts'
-import type { History, PeerNote } from '../history.ts'
+import { type History, type PeerNote, stateDamaged } from '../history.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 
@@ -32,7 +32,7 @@ export class Repaired implements Judge {
   }
 
   verdict(): Violation[] {
-    return [...this.#hidden(), ...this.#ownFault()]
+    return [...this.#hidden(), ...this.#ownFault(), ...this.#ofState()]
   }
 
   /** Finds damage reports from peers whose disks no fault had damaged. A write torn by a crash is not damage. */
@@ -48,6 +48,24 @@ export class Repaired implements Judge {
       const { file, position } = event as Extract<PeerEvent, { type: 'damage-found' }>
       return `${peer} found damage in ${file} at ${position}, and nothing had harmed its disk`
     }).map((text) => ({ promise: 'G8', at: 0, text, ids: [] }))
+  }
+
+  /** A peer reports a damaged state database at its next start, and a crash is no damage. */
+  #ofState(): Violation[] {
+    const { peerNotes, reported } = this.#evidence.history
+    const alarms = reported.filter(({ event }) => event.type === 'state-damaged')
+    const isHidden = ({ peer, at, isEvident }: PeerNote) => {
+      const later = peerNotes.filter((note) => note.peer === peer && note.at > at)
+      // A later fault can take the damaged database away, or end the process before its events are read.
+      const isJudged = isEvident && later[0]?.what === 'started' && later[1]?.at !== later[0].at
+      return isJudged && !alarms.some((alarm) => alarm.peer === peer && alarm.at >= at)
+    }
+    const isFalse = ({ peer, at }: (typeof alarms)[number]) =>
+      !peerNotes.some((note) => note.peer === peer && note.text === stateDamaged && note.at <= at)
+    return [
+      ...some(peerNotes.filter(isHidden), ({ peer }) => `${peer} has not told of the damage in its state database`),
+      ...some(alarms.filter(isFalse), ({ peer }) => `${peer} found damage in its state database, which had none`),
+    ].map((text) => ({ promise: 'G8', at: 0, text, ids: [] }))
   }
 
   #hidden(): Violation[] {

@@ -31,12 +31,16 @@ export function noteBatch(history: History, batch: Batch): StoredBatch {
 function noteInLog({ disks, partitions, gateways, now }: History, batch: StoredBatch, records: Records): StoredBatch {
   const { term, committed, opening, hasBlocks } = decodeNotes(records.value(records.count - 1))
   const stored = { ...batch, term }
-  const partition = partitions.get(batch.topic) ?? new StoredPartition()
+  const partition = partitions.get(batch.topic) ?? new StoredPartition(disks.endedReplicas)
   const peersOf = (replicas: readonly string[]) => replicas.map((replica) => replica.split('/')[0] as string)
   partitions.set(batch.topic, partition)
   partition.batches.push(stored)
   partition.committedTerm = Math.max(partition.committedTerm, committed.term)
-  if (opening) partition.terms.push({ term, at: now, voters: peersOf(opening.voters), before: peersOf(opening.before) })
+  if (opening) {
+    const { voters, before } = opening
+    const replicas = [...voters, ...before]
+    partition.terms.push({ term, at: now, voters: peersOf(voters), before: peersOf(before), replicas })
+  }
   const [, log = ''] = batch.topic.split('.')
   for (let at = 0; at < records.count - 1; at++) {
     const ids = hasBlocks

@@ -41,6 +41,8 @@ export class DiskHistory {
   isWatched = false
   /** How often the fault atlas withheld a piece of damage. */
   withheld = 0
+  /** The ids of the replicas whose peers have lost their votes. */
+  readonly endedReplicas: Set<string> = new Set()
   readonly #marked = new Map<string, StoredBatch[]>()
   /** The batches that have lost a copy to a fault, by feed. */
   readonly #damaged = new Map<string, Set<StoredBatch>>()

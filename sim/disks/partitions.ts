@@ -7,6 +7,8 @@ export interface Term {
   readonly at: number
   readonly voters: readonly string[]
   readonly before: readonly string[]
+  /** The ids of those voters' replicas. */
+  readonly replicas?: readonly string[]
 }
 
 interface Harm {
@@ -27,6 +29,12 @@ export class StoredPartition {
   /** When half of the voters first had unrepaired damage at the same time. G9 ends there. */
   lostAt = never
   readonly #harms: Harm[] = []
+  readonly #ended: ReadonlySet<string>
+
+  /** `ended` has the replicas that never vote again, because the state of their peers was damaged. */
+  constructor(ended: ReadonlySet<string> = new Set()) {
+    this.#ended = ended
+  }
 
   /** Whether a majority of the voters had synced the batch by the time `at`. A later term can commit a batch too. */
   hadMajority({ term, copies }: StoredBatch, at: number): boolean {
@@ -41,8 +49,12 @@ export class StoredPartition {
     const harmed = new Set([disk, ...this.#harms.filter((harm) => !this.#isRepaired(harm)).map((harm) => harm.disk)])
     return this.terms
       .filter(({ term }) => term >= this.committedTerm)
-      .flatMap(({ term, voters, before }) => (term > this.committedTerm ? [voters, before] : [voters]))
-      .every((voters) => 2 * voters.filter((voter) => harmed.has(voter)).length < voters.length)
+      .every(({ term, voters, before, replicas = [] }) => {
+        const ended = replicas.filter((replica) => this.#ended.has(replica))
+        const isHarmed = (voter: string) => harmed.has(voter) || ended.some((replica) => replica.startsWith(voter))
+        const lists = term > this.committedTerm ? [voters, before] : [voters]
+        return lists.every((list) => 2 * list.filter(isHarmed).length < list.length)
+      })
   }
 
   onHarm(harm: Harm): void {

@@ -104,6 +104,13 @@ export class DiskWatcher {
     return [...topics]
   }
 
+  /** Records that the peer's replicas have lost their votes, but no batches. */
+  onStateDamage(folderId: string | undefined): void {
+    const { disks, partitions, now } = this.#history
+    for (const partition of partitions.values()) partition.onHarm({ at: now, disk: this.id, destroyed: [] })
+    if (folderId !== undefined) disks.endedReplicas.add(`${this.id}/${folderId}`)
+  }
+
   /** Like `onDamage`, for a disk that is gone with the peer's identity. */
   onReplaced(): string[] {
     this.#disk = undefined

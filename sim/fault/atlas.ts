@@ -7,11 +7,11 @@ import { isHonest } from '../check/judge.ts'
 import { type Copy, isIntact } from '../disks/history.ts'
 import { type Extent, topicOf } from '../disks/watcher.ts'
 import type { Fleet } from '../fleet.ts'
-import { wiped } from '../history.ts'
+import { stateDamaged, wiped } from '../history.ts'
 import type { Plan } from '../plan.ts'
 
-/** A part of one file, or all of the disk's data. A wipe also takes the peer's identity. */
-type Damage = Extent | 'rollback' | 'wipe'
+/** A part of one file, the state database, or all of the disk's data. A wipe also takes the peer's identity. */
+type Damage = Extent | 'state' | 'rollback' | 'wipe'
 
 /** The largest council. The council decides on claims, such as the names of logs. */
 const councilMax = 5
@@ -46,10 +46,11 @@ export class Atlas {
     // A member's newest heartbeats are seldom on another disk, and no client was promised that they are.
     const needed = watcher.copiesIn().filter(({ batch }) => !/^\$(groups|logs)\./.test(batch.topic))
     return (
-      needed.every((copy) => this.#isSpare(copy)) &&
+      (damage === 'state' || needed.every((copy) => this.#isSpare(copy))) &&
       [...partitions.values()].every((partition) => partition.survives(watcher.id)) &&
       this.#hasSharedRegistry(peer) &&
-      (damage !== 'wipe' || this.#leavesMajorities(peer))
+      (damage === 'rollback' || this.#leavesCouncil(peer, damage)) &&
+      (damage !== 'wipe' || this.#leavesGroups(peer))
     )
   }
 
@@ -72,13 +73,20 @@ export class Atlas {
     )
   }
 
-  /** The old identity of a wiped peer stays a voter in the council and in quorum groups. */
-  #leavesMajorities(peer: string): boolean {
+  /** The old identity of a wiped peer stays an arbiter, and a peer with a damaged state has lost its promises. */
+  #leavesCouncil(peer: string, damage: Damage): boolean {
     const { history, needsMajority } = this.#fleet
-    const plan = this.#plan
+    const notes = [...history.peerNotes, { peer, text: damage === 'wipe' ? wiped : stateDamaged }]
+    const wipes = notes.filter(({ text }) => text === wiped)
+    const damaged = new Set(notes.filter(({ text }) => text === stateDamaged).map((note) => note.peer))
+    const council = Math.min(councilMax, this.#plan.peers.filter(({ role }) => role !== 'guest').length)
+    return !(needsMajority || history.partitions.size > 0) || 2 * (wipes.length + damaged.size) < council
+  }
+
+  /** The old identity of a wiped peer stays a voter in quorum groups. */
+  #leavesGroups(peer: string): boolean {
+    const [{ history }, plan] = [this.#fleet, this.#plan]
     const wipes = [...history.peerNotes.filter(({ text }) => text === wiped), { peer, at: history.now }]
-    const council = Math.min(councilMax, plan.peers.filter(({ role }) => role !== 'guest').length)
-    if ((needsMajority || history.partitions.size > 0) && 2 * wipes.length >= council) return false
     return !plan.workload.groups?.some((group) => isStopped({ plan, history }, group, wipes))
   }
 }

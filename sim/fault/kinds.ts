@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { anyDuration, duration, linkShape, size, whole } from '../scenario/measure.ts'
 import { type Find, refs, sides } from '../scenario/refs.ts'
 import type { LinkQuality } from '../world/network.ts'
+import { type StateDamage, stateDamages } from '../world/state.ts'
 import { churn } from './churn.ts'
 import { type Drawing, type Entry, type Flags, fault, type SimulatedFault } from './fault.ts'
 import { cutOf, drawPartition, forEachPair, type Partition } from './network.ts'
@@ -175,6 +176,27 @@ export const faults = {
   }),
   zone: zoneOutage,
   router: routerRestart,
+  metadata: fault<OnePeer & { how: StateDamage }>({
+    scenario: z.strictObject({ peer: refs, how: z.enum(stateDamages).default('flip') }).transform(
+      ({ peer, how }) =>
+        (find) =>
+          each(find(peer, 'peer'), { how }),
+    ),
+    draw: ({ random, peer }) => ({ peer, how: random.pick(stateDamages) }),
+    begin: (target, { peer, how }) => target.damageState(peer, how),
+    flags: { losesData: true, hitsAll: false, disturbs: 'nothing', real: false },
+  }),
+  /** A partition in which one peer still reaches both sides. In a scenario, that is every peer on neither side. */
+  bridge: fault<TwoSides>({
+    scenario: twoSides,
+    draw: ({ random, peer, names }) => {
+      const others = names.filter((name) => name !== peer)
+      const a = random.sample(others, others.length >> 1)
+      return { a, b: others.filter((name) => !a.includes(name)) }
+    },
+    begin: (target, { a, b }) => target.cut(cutOf({ shape: 'halves', a, b })),
+    flags: { losesData: false, hitsAll: false, disturbs: 'links', real: false },
+  }),
 }
 
 /** The name of a fault of the simulator. */

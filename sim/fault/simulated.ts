@@ -1,9 +1,10 @@
 /** Applies faults to simulated peers. */
 import { background } from '../background.ts'
 import type { Fleet } from '../fleet.ts'
-import { wiped } from '../history.ts'
+import { stateDamaged, wiped } from '../history.ts'
 import type { LinkQuality } from '../world/network.ts'
 import type { Rng } from '../world/random.ts'
+import type { StateDamage } from '../world/state.ts'
 import type { Atlas } from './atlas.ts'
 import { Cuts } from './network.ts'
 import type { End, Harm, HarmedDisk, SimulatedTarget } from './target.ts'
@@ -98,6 +99,18 @@ export class SimulatedPeers implements SimulatedTarget {
       run.over = true
       if (run.down) this.#fleet.up(name)
     }
+  }
+
+  damageState(name: string, how: StateDamage): End {
+    const { history } = this.#fleet
+    const peer = this.#fleet.get(name)
+    return this.kill(name, () => {
+      if (peer.options.ephemeral || !this.#atlas.permits(name, 'state')) return
+      const { folderId } = peer
+      const isEvident = peer.damageState(how, this.#random)
+      this.#fleet.watcherOf(name).onStateDamage(folderId)
+      history.note(name, 'lost', stateDamaged, { topics: [], isEvident })
+    })
   }
 
   shiftClock(name: string, ms: number): End {

@@ -3,6 +3,7 @@
  * real processes.
  */
 import type { LinkQuality } from '../world/network.ts'
+import type { StateDamage } from '../world/state.ts'
 
 export type End = () => void
 export type Cut = (from: string, to: string) => boolean
@@ -37,6 +38,8 @@ export interface SimulatedTarget extends Target {
   cutPower(peer: string): End
   /** Takes a snapshot of the peer's disk now. After `copyAgeMs`, kills the peer and restores the snapshot. */
   rollBack(peer: string, copyAgeMs: number): End
+  /** Kills the peer, and damages its state database. */
+  damageState(peer: string, how: StateDamage): End
   shiftClock(peer: string, ms: number): End
   slowDisk(peer: string, timing: { operationMs: number; syncMs: number }): End
 }

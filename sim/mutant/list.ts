@@ -9,6 +9,7 @@ import { nameMutants } from './names.ts'
 import { queueMutants } from './queue.ts'
 import { registryMutants } from './registry.ts'
 import { sharingMutants } from './sharing.ts'
+import { stateMutants } from './state.ts'
 import { storeMutants } from './store.ts'
 import { syncMutants } from './sync.ts'
 import { topicMutants } from './topic.ts'
@@ -26,4 +27,5 @@ export const mutants: readonly Mutant[] = [
   ...gatewayMutants,
   ...kafkaMutants,
   ...sharingMutants,
+  ...stateMutants,
 ]

@@ -171,6 +171,10 @@ export class SimDisk implements Disk {
 
   async remove(path: string): Promise<void> {
     await this.#takes('operation')
+    this.removeNow(path)
+  }
+
+  removeNow(path: string): void {
     const inside = `${path}/`
     const paths = this.#files.has(path) ? [path] : [...this.#files.keys()].filter((known) => known.startsWith(inside))
     for (const known of paths) {

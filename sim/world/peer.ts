@@ -4,13 +4,15 @@ import * as relayLibrary from '@libp2p/circuit-relay-v2'
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
 import { MemoryLevel } from 'memory-level'
-import type { Ports, StateDb, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
+import type { Ports, StateChange, StateLevel, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
 import { type Entry, openEntry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
 import type { Peer, PeerEvent, PeerOptions } from '../../node/index.ts'
+import { markPath, unsealed } from '../../node/streams.ts'
 import { background } from '../background.ts'
 import { SimDisk } from './disk.ts'
 import { Rng } from './random.ts'
+import { damaged, type StateDamage, type StateRow, type Undo, undosMax } from './state.ts'
 import { type Actor, epoch } from './time.ts'
 import type { World } from './world.ts'
 
@@ -42,9 +44,9 @@ const quiet: Logger = Object.assign(() => {}, {
   newScope: () => quiet,
 })
 
-const stateWrites = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
 /** The keys with this prefix in the state database hold the peer's registry. */
 const registryPrefix = 'registry/'
+const folderKey = 'log/folder'
 
 function refuse(): Promise<never> {
   return Promise.reject(Object.assign(new Error('IO error: No space left on device'), { code: 'LEVEL_IO_ERROR' }))
@@ -59,7 +61,7 @@ interface Run extends Actor {
 
 export interface DiskCopy {
   files: ReadonlyMap<string, Uint8Array>
-  state: readonly [string, Uint8Array][]
+  state: readonly StateRow[]
 }
 
 /** `killed` ends only the process. `power` is a power cut, in which the machine may also lose unsynced writes. */
@@ -85,7 +87,9 @@ export class SimPeer {
   readonly registry = new Map<string, Entry>()
   /** The offset of the peer's wall clock from virtual time, in ms. It may be changed at any time. */
   skewMs: number
-  #state: MemoryLevel<string, Uint8Array> | undefined
+  /** What the state database holds, also while it is closed. */
+  #rows = new Map<string, Uint8Array>()
+  #undos: Undo[] = []
   #run: Run | undefined
   #peer: Peer | undefined
   #runs = 0
@@ -198,25 +202,40 @@ export class SimPeer {
   /** Erases the disk. Call this only while the peer is down. */
   wipe(): void {
     this.disk.wipe()
-    this.#state = undefined
-    this.registry.clear()
+    this.#setRows([])
+  }
+
+  /** The id under which this peer's replicas vote, without the peer's id. */
+  get folderId(): string | undefined {
+    const value = this.#rows.get(folderKey)
+    const id = value && unsealed(folderKey, value)
+    return id && Buffer.from(id).toString('hex')
+  }
+
+  /** Returns whether the peer must notice the damage. Call this only while the peer is down. */
+  damageState(how: StateDamage, random: Rng): boolean {
+    const sorted = [...this.#rows].sort(([a], [b]) => (a < b ? -1 : 1))
+    const { rows, isEvident } = damaged(sorted, this.#undos, how, random)
+    if (how === 'delete') this.disk.removeNow('state')
+    this.#setRows(rows)
+    // A peer's first start has nothing to lose until it has written its mark.
+    return isEvident && this.disk.size(markPath) > 0
   }
 
   async copy(): Promise<DiskCopy> {
-    const files = this.disk.snapshot()
-    const state: [string, Uint8Array][] = []
-    if (this.#state?.status === 'open') for await (const entry of this.#state.iterator()) state.push(entry)
-    return { files, state }
+    return { files: this.disk.snapshot(), state: [...this.#rows] }
   }
 
   /** Replaces the disk's contents with an earlier copy. Call this only while the peer is down. */
   async restore({ files, state }: DiskCopy): Promise<void> {
     this.disk.restore(files)
+    this.#setRows(state)
+  }
+
+  #setRows(rows: readonly StateRow[]): void {
+    this.#rows = new Map(rows)
+    this.#undos = []
     this.registry.clear()
-    const db = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view' })
-    await db.open()
-    for (const [key, value] of state) await db.put(key, value)
-    this.#state = db
   }
 
   #ports(run: Run): Ports<Timers> {
@@ -228,7 +247,7 @@ export class SimPeer {
       clock: this.#clock(run),
       random: { float: () => run.random.float(), bytes: (count) => this.#bytes(run, count) },
       disk,
-      openState: () => this.#openState(),
+      openState: () => this.#openState(run),
       network: () => ({
         transports: [this.world.network.transport(run) as never],
         connectionEncrypters: [plaintext()],
@@ -300,61 +319,63 @@ export class SimPeer {
     })
   }
 
-  /**
-   * Opens an in-memory stand-in for LevelDB. As in LevelDB, the data survives a kill. The simulator also preserves the
-   * data in a power cut, because a peer can rebuild it.
-   */
-  async #openState(): Promise<StateDb> {
+  /** Opens an in-memory stand-in for LevelDB. Its data survives a kill and, unlike in LevelDB, also a power cut. */
+  async #openState(run: Run): Promise<StateLevel> {
     const fresh = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view' })
     await fresh.open()
-    const before = this.options.ephemeral ? undefined : this.#state
+    if (this.options.ephemeral) this.#setRows([])
     this.registry.clear()
-    if (before !== undefined) {
-      if (before.status !== 'open') await before.open()
-      for await (const [key, value] of before.iterator()) {
-        await fresh.put(key, value)
-        if (key.startsWith(registryPrefix)) this.#know(value)
-      }
-    }
-    this.#state = fresh
+    for (const [key, value] of this.#rows) if (key.startsWith(registryPrefix)) this.#know(key, value)
+    await fresh.batch(Array.from(this.#rows, ([key, value]) => ({ type: 'put', key, value })))
     // As on a real disk, the reserve exists from the start. The peer adjusts its size later.
     await this.disk.room.keepReserve(8 * 2 ** 20)
-    return this.#watched(fresh as unknown as StateDb)
+    return this.#watched(fresh as unknown as StateLevel, run)
   }
 
   /** Wraps the state database so that, as in LevelDB, all writes fail on a full disk without a reserve. */
-  #watched(state: StateDb): StateDb {
+  #watched(state: StateLevel, run: Run): StateLevel {
+    const isFull = () => !this.options.ephemeral && !this.disk.makeRoom()
+    const batch = (changes: StateChange[]) => {
+      if (run !== this.#run) return state.batch(changes)
+      for (const change of changes) if (change.type === 'put') this.#onPut(change.key, change.value)
+      if (isFull()) return refuse()
+      if (state.status === 'open' && !this.options.ephemeral) this.#store(changes)
+      return state.batch(changes)
+    }
+    // A peer with a disk deletes the rows of a range before it calls `clear`.
+    const writes: Partial<StateLevel> = {
+      batch,
+      put: (key, value) => batch([{ type: 'put', key, value }]),
+      del: (key) => batch([{ type: 'del', key }]),
+    }
     return new Proxy(state, {
       get: (target, name) => {
-        const value: unknown = Reflect.get(target, name, target)
-        if (typeof value !== 'function') return value
-        if (!stateWrites.has(name)) return value.bind(target)
-        const isFull = !this.options.ephemeral && !this.disk.makeRoom()
-        if (name === 'put')
-          return (key: string, entry: Uint8Array) => {
-            this.#onPut(key, entry)
-            return isFull ? refuse() : target.put(key, entry)
-          }
-        if (name === 'batch')
-          return (
-            changes: ({ type: 'put'; key: string; value: Uint8Array } | { type: 'del' })[],
-            ...options: unknown[]
-          ) => {
-            for (const change of changes) if (change.type === 'put') this.#onPut(change.key, change.value)
-            return isFull ? refuse() : value.call(target, changes, ...options)
-          }
-        return isFull ? refuse : value.bind(target)
+        const value: unknown = Object.hasOwn(writes, name)
+          ? Reflect.get(writes, name)
+          : Reflect.get(target, name, target)
+        return typeof value === 'function' ? value.bind(target) : value
       },
     })
   }
 
-  #onPut(key: string, bytes: Uint8Array): void {
-    if (!key.startsWith(registryPrefix)) return
-    const entry = this.#know(bytes)
-    this.onEntry?.(entry)
+  #store(changes: readonly StateChange[]): void {
+    if (this.#undos.push(changes.map(({ key }) => [key, this.#rows.get(key)])) > undosMax) this.#undos.shift()
+    for (const change of changes) {
+      if (change.type === 'put') this.#rows.set(change.key, change.value)
+      else this.#rows.delete(change.key)
+    }
   }
 
-  #know(bytes: Uint8Array): Entry {
+  #onPut(key: string, value: Uint8Array): void {
+    const entry = key.startsWith(registryPrefix) ? this.#know(key, value) : undefined
+    if (entry !== undefined) this.onEntry?.(entry)
+  }
+
+  /** Returns the entry if it is new. A peer writes each row again when it syncs. */
+  #know(key: string, value: Uint8Array): Entry | undefined {
+    const bytes = this.options.ephemeral ? value : unsealed(key, value)
+    const known = this.registry.get(key.slice(registryPrefix.length))
+    if (bytes === undefined || (known !== undefined && Buffer.compare(known.bytes, bytes) === 0)) return undefined
     const entry = openEntry(bytes)
     this.registry.set(entry.name, entry)
     return entry

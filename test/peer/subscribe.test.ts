@@ -113,11 +113,11 @@ test('what one publishes oneself after subscribing is delivered without waiting 
 
 test('that holds also where the state database is slower than the log', async ({ use }) => {
   const state = await openState(null)
-  const put = state.put.bind(state) as (...args: unknown[]) => Promise<void>
-  state.put = (async (...args: unknown[]) => {
+  const batch = state.batch.bind(state) as (...args: unknown[]) => Promise<void>
+  state.batch = (async (...args: unknown[]) => {
     await new Promise((resolve) => setTimeout(resolve, 100))
-    await put(...args)
-  }) as typeof state.put
+    await batch(...args)
+  }) as typeof state.batch
   const ann = await peerOn(use, { openState: async () => state })
   const subscription = use(numbersOf(ann).subscribe())
   await publish(ann, 0, 3)

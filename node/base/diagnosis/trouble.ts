@@ -18,9 +18,13 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
     case 'identity-new':
       return risk(
         'identity-new',
-        'The file `key` was missing from the data directory, so this peer has a new id.',
-        'Addresses that contain the old id (/p2p/…) no longer work. Print the new addresses with `grapevine invite`.',
+        'The file `key` in the data directory was missing or damaged, so this peer has a new id.',
+        'Addresses that contain the old id (/p2p/…) no longer work. Print the new addresses with `grapevine invite`, and remove the old id with `grapevine peer delete`.',
       )
+    case 'state-damaged': {
+      const [says = '', ...advice] = trouble.reason.split(/(?<=\.) /)
+      return wrong('state-damaged', says, advice.join(' '))
+    }
     case 'damage-found':
       if (trouble.kind !== 'misplaced') return undefined
       return wrong(

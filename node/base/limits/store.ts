@@ -39,6 +39,19 @@ export const storeLimits = {
   memoryCollectMs: 3 * second,
   /** Resident memory counts up to this multiple of the heap and the buffers (guess). */
   memoryResidentFactorMax: 2.5,
+  /**
+   * How long a write to the state database stays unsynced, if no caller waits for its sync. Until then, its loss looks
+   * like a power cut. It limits these syncs to five a second.
+   */
+  stateSyncMs: 200,
+  /** The number of unsynced rows in the state database. Above it, the next write waits for a sync. */
+  stateUnsyncedMax: 10_000,
+  /** How many rows of the state database a scan reads at a time. */
+  statePageRows: 1_024,
+  /** The size of a batch that adds checksums to the state database of an earlier release. */
+  stateBatchBytes: 1 * MiB,
+  /** How many damaged state databases a peer keeps. The next rebuild removes the oldest. */
+  damagedStatesMax: 3,
   /** The speed of the scan for damaged data after a start. It leaves disk and CPU capacity for other work (guess). */
   scrubBytesPerSecond: 32 * MiB,
   /** The maximum size of one group commit, which limits the delay of the commit's first batch. */

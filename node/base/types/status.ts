@@ -236,6 +236,9 @@ export interface RecordSight {
   groups: RecordStanding[]
 }
 
+/** The parts of a peer's state database. `positions` has the cursors of subscriptions, and all other local facts. */
+export type StatePart = 'settings' | 'votes' | 'snapshots' | 'secrets' | 'positions'
+
 /** The events that `Peer.events()` yields. */
 export type PeerEvent =
   | { type: 'friend-joined'; peer: PeerId; time: number }
@@ -266,6 +269,12 @@ export type PeerEvent =
     }
   | { type: 'damage-repaired'; topic: TopicName; time: number; feed: FeedId; seq: number }
   | { type: 'damage-lost'; topic: TopicName; time: number; file: string; bytes: number }
+  /**
+   * The state database was damaged. `lost` names the parts that lack rows, and `keptIn` the directory with the damaged
+   * files. Both are missing if the peer must restart to find out. The event stays in `PeerStatus.troubles` until the
+   * peer has made up for the loss.
+   */
+  | { type: 'state-damaged'; lost?: StatePart[]; keptIn?: string; reason: string; time: number }
   | { type: 'fork'; topic: TopicName; time: number; feed: FeedId; publisher: PeerId; seq: number }
   | { type: 'misbehaved'; peer: PeerId; time: number; reason: string }
   /**
@@ -273,7 +282,7 @@ export type PeerEvent =
    * the same peer, and duplicate each other's work.
    */
   | { type: 'identity-shared'; time: number }
-  /** The data directory contained topics but no private key, so this peer has created a new key and has a new id. */
+  /** The data directory has lost its private key, or the key has changed, so this peer has a new id. */
   | { type: 'identity-new'; time: number }
   /** This peer was removed from the cluster and has handed over its data. The peer closes itself after this event. */
   | { type: 'removed'; time: number }

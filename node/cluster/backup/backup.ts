@@ -3,7 +3,7 @@
  *
  * - `snapshot.ts` streams a running peer's data as an archive, and `pins.ts` keeps removed files readable meanwhile.
  * - `archive.ts` defines and verifies the format. `state.ts` backs up and filters the state database.
- * - `restore.ts` creates a data directory from an archive.
+ * - `restore.ts` creates a data directory from an archive. `damage.ts` treats a damaged peer like a restored peer.
  *
  * An in-memory peer cannot be backed up. A backup gets its final file name only after it is complete and verified.
  */

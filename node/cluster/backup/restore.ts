@@ -10,13 +10,13 @@ import { checkObject, invalidArgument } from '../../base/validate.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { systemRandom } from '../../network/host/system.ts'
 import { makeFolder, syncFolder, systemDisk } from '../../storage/store/disk.ts'
-import { synced } from '../../storage/store/feed-state.ts'
 import { checkFolder } from '../../storage/store/folder.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
+import { migrate } from '../../storage/store/state/migrate.ts'
 import { openState } from '../../storage/store/state.ts'
 import { type ArchiveEntry, entryOf, invalidBackup, readArchive } from './archive.ts'
 import { pathOf } from './backup.ts'
-import { restoredKey, restorePiece } from './state.ts'
+import { restoredRows, restorePiece } from './state.ts'
 
 /**
  * The subdirectory into which the archive is unpacked first. A peer refuses to start in a directory that contains it
@@ -42,7 +42,6 @@ export async function restoreBackup(options: RestoreOptions): Promise<BackupInfo
     })
     written.push(draft)
     const info = await unpack(file, draft, signal)
-    await checkFolder(systemDisk(draft), file)
     if (newId) await replaceKey(systemDisk(draft))
     await checkEmpty(folder, staging)
     for (const name of [...(await readdir(draft)).filter((each) => each !== 'format'), 'format']) {
@@ -92,7 +91,10 @@ async function unpack(file: string, folder: string, signal: AbortSignal | undefi
       : writeFile(disk, entry)
   try {
     const info = await readArchive(file, onEntry, signal)
-    await state.put(restoredKey, Buffer.from(info.peer), synced)
+    await checkFolder(disk, file)
+    for (const [key, value] of restoredRows(info.peer)) await state.put(key, value)
+    // A backup of any format has its rows without checksums.
+    await migrate(state, disk)
     return info
   } catch (error) {
     // Damage can surface as a parse error, because the checksum is verified only at the end of the archive.

@@ -4,7 +4,7 @@ import { GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
-import { formatWithoutJournal, originalPathOf } from '../../storage/store/folder.ts'
+import { originalPathOf } from '../../storage/store/folder.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import type { Store } from '../../storage/store/store.ts'
 import { type ArchiveEntry, entryOf, type Origin, writeArchive } from './archive.ts'
@@ -54,8 +54,7 @@ async function* smallFiles(disk: Disk): AsyncGenerator<ArchiveEntry> {
     const file = await disk.open(path)
     try {
       const bytes = Buffer.alloc(await file.size())
-      const content = bytes.subarray(0, await file.read(bytes, 0))
-      yield entryOf(path, path === 'format' ? Buffer.from(formatWithoutJournal(content.toString())) : content)
+      yield entryOf(path, bytes.subarray(0, await file.read(bytes, 0)))
     } finally {
       await file.close()
     }

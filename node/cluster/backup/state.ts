@@ -3,6 +3,8 @@ import { limits } from '../../base/limits.ts'
 import type { StateDb } from '../../base/ports.ts'
 import { MessageReader, MessageWriter } from '../../base/wire/protobuf.ts'
 import { synced } from '../../storage/store/feed-state.ts'
+import { keyCheckKey } from '../../storage/store/identity.ts'
+import { lossKey } from '../../storage/store/state/loss.ts'
 
 type Row = [key: string, value: Uint8Array]
 
@@ -19,17 +21,20 @@ const dropped = [
   'registry/temporary/',
   'registry/consumer/',
   'registry/binding/peer/',
+  // A restored peer may lack records, so it must not recover its logs as it does after damage.
+  lossKey,
 ]
 /**
  * Rows with this prefix hold a log replica's election promises. They also record which partitions the peer replicates,
  * so the keys are restored with an empty value.
  */
 const promises = 'log/promised/'
-/** Backups omit these rows: the rotated secrets, and the invites, which may be used after the backup. */
+/**
+ * Backups omit these rows: the rotated secrets, and the invites, which may be used after the backup. They also omit the
+ * check of the key, which a restore may replace.
+ */
 const secrets = 'secret/'
-/** Tells the peer's arbiter that it has lost its promises. */
-const restored = { type: 'put' as const, key: 'claim/restored', value: Buffer.from('true') }
-/** Holds the id of the peer that was backed up, until the restored peer has caught up. */
+/** Holds the id of the peer that was backed up, if any, until the restored peer has caught up. */
 export const restoredKey = 'restored-from'
 const noPromise = Buffer.from('{}')
 
@@ -42,7 +47,7 @@ export async function* piecesOf(rows: AsyncIterable<Row>): AsyncGenerator<Uint8A
   let piece = new MessageWriter()
   let size = 0
   for await (const [key, value] of rows) {
-    if (key.startsWith(secrets)) continue
+    if (key.startsWith(secrets) || key === keyCheckKey) continue
     piece.bytes(1, new MessageWriter().text(1, key).bytes(2, value).finish())
     size += key.length + value.length
     if (size < limits.backupPieceBytes) continue
@@ -56,9 +61,23 @@ export async function* piecesOf(rows: AsyncIterable<Row>): AsyncGenerator<Uint8A
 /** Writes one piece into the state database. Throws `WireError` if the piece is damaged. */
 export async function restorePiece(state: StateDb, piece: Uint8Array): Promise<void> {
   const rows = new MessageReader(piece).all(1).map((bytes) => new MessageReader(bytes))
-  const puts = rows
-    .map((row) => ({ type: 'put' as const, key: row.text(1), value: row.bytes(2) }))
-    .filter(({ key }) => !dropped.some((prefix) => key.startsWith(prefix)))
-    .map((put) => (put.key.startsWith(promises) ? { ...put, value: noPromise } : put))
-  await state.batch([...puts, restored], synced)
+  const puts = rows.flatMap((row) => {
+    const [key, value] = [row.text(1), restoredData(row.text(1), row.bytes(2))]
+    return value === undefined ? [] : { type: 'put' as const, key, value }
+  })
+  await state.batch(puts, synced)
+}
+
+/** Returns what a restored peer keeps of a row. */
+export function restoredData(key: string, value: Uint8Array): Uint8Array | undefined {
+  if (dropped.some((prefix) => key.startsWith(prefix))) return undefined
+  return key.startsWith(promises) ? noPromise : value
+}
+
+/** Returns the rows that tell the arbiter that it has lost its promises, and the peer that it must catch up. */
+export function restoredRows(from: string): Row[] {
+  return [
+    ['claim/restored', Buffer.from('true')],
+    [restoredKey, Buffer.from(from)],
+  ]
 }

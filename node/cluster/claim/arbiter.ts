@@ -48,7 +48,8 @@ export class Arbiter {
   /** After a failed assertion, this peer grants no requests and proposes no councils. */
   readonly invariants: Invariants
   readonly #promises: Pick<Promises, 'set'>
-  readonly #isRestored: boolean
+  /** True from a restore or damage until a council has given this arbiter its table (rule 5). */
+  #isRestored: boolean
   #council: Council
   #seal: Seal | undefined
   /** The tables of the current council and of proposed successors, keyed by council id. */
@@ -126,6 +127,10 @@ export class Arbiter {
     this.#ageMs = 0
     this.#heard.clear()
     for (const [its, table] of this.#tables) if (its !== council.id && table.epoch <= council.epoch) this.#drop(its)
+    if (this.#isRestored && this.hasTable) {
+      this.#isRestored = false
+      this.#promises.set('restored', undefined)
+    }
     return true
   }
 

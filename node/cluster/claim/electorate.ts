@@ -46,7 +46,10 @@ function wholeCluster({ known, agreed, isLost, isExcused }: Election): Electorat
   const members = topRanked([...union.values()])
   const peers = members.map(({ peer }) => peer)
   const hasPresent = members.every(({ peer, isPresent }) => !isPresent || agreed.has(peer) || isExcused(peer))
-  return { peers, hasQuorum: hasPresent && isMajority(peers.filter((peer) => agreed.has(peer)).length, peers.length) }
+  // A restored peer may have forgotten that it has elected a council, so it counts only in a unanimous election.
+  const sure = peers.filter((peer) => agreed.has(peer) && agreed.get(peer)?.isRestored !== true)
+  const isWon = isMajority(sure.length, peers.length) || (peers.length > 0 && peers.every((peer) => agreed.has(peer)))
+  return { peers, hasQuorum: hasPresent && isWon }
 }
 
 /**

@@ -77,6 +77,11 @@ export class MemberEntries {
     return [...this.#members.keys()].filter((peer) => this.has(peer))
   }
 
+  /** Whether any peer but `me` is or was a member. */
+  knowsOther(me: PeerId): boolean {
+    return this.#members.size > Number(this.#members.has(me))
+  }
+
   has(peer: PeerId): boolean {
     const record = this.#members.get(peer)
     return record !== undefined && record.resignation !== 'done' && this.removalOf(peer) !== 'done'

@@ -19,7 +19,7 @@ export interface ContactOptions {
   onDropped(entry: Entry): void
 }
 
-const stateKey = 'registry-contact'
+export const contactKey = 'registry-contact'
 
 export class Contact {
   readonly #options: ContactOptions
@@ -46,7 +46,7 @@ export class Contact {
   }
 
   async load(): Promise<void> {
-    const saved = await this.#options.state.get(stateKey)
+    const saved = await this.#options.state.get(contactKey)
     this.time = Number(Buffer.from(saved ?? []).toString()) || 0
     this.#savedTime = this.time
   }
@@ -54,7 +54,7 @@ export class Contact {
   async save(): Promise<void> {
     const { time } = this
     if (time === this.#savedTime) return
-    await this.#options.state.put(stateKey, Buffer.from(String(time)))
+    await this.#options.state.put(contactKey, Buffer.from(String(time)))
     this.#savedTime = time
   }
 

@@ -184,13 +184,13 @@ export class RegistryExchange {
 
   /** Whether this peer has just started for the first time, and has not yet fetched the registry. */
   get isNew(): boolean {
-    return !this.firstSync.hasEnded && this.#options.registry.contact.time === 0
+    return this.firstSync.isHeld || (!this.firstSync.hasEnded && this.#options.registry.contact.time === 0)
   }
 
   /** Whether this peer is new, and has a friend from which it can fetch the registry. */
   get isFetching(): boolean {
     const { links, isOutdated } = this.#options
-    return this.isNew && links().some((link) => !isOutdated?.(link.peer))
+    return this.firstSync.isHeld || (this.isNew && links().some((link) => !isOutdated?.(link.peer)))
   }
 
   get wasEverLevel(): boolean {
@@ -204,7 +204,7 @@ export class RegistryExchange {
   async #awaitFirstSync(): Promise<void> {
     const { links, isOutdated } = this.#options
     const owesAnswer = (link: Link) => this.#friendAt(link).print === undefined && !isOutdated?.(link.peer)
-    const isAnswered = () => !this.isNew || !links().some(owesAnswer)
+    const isAnswered = () => !this.isNew || this.firstSync.isHeld || !links().some(owesAnswer)
     while (!isAnswered()) await this.#until(isAnswered)
     await this.firstSync.pending
   }
@@ -230,6 +230,7 @@ export class RegistryExchange {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.firstSync.release()
     this.firstSync.end()
     this.#timer.cancel()
     this.#forwarding.close()

@@ -9,6 +9,7 @@ export class FirstSync {
   readonly #timer: Timer
   #wait: PromiseWithResolvers<void> | undefined
   #hasEnded = false
+  #hold: PromiseWithResolvers<void> | undefined
 
   constructor(clock: Clock) {
     this.#timer = clock.after(limits.registryFirstSyncMs, () => this.end())
@@ -16,7 +17,21 @@ export class FirstSync {
 
   /** Undefined unless this peer is known to lack entries. */
   get pending(): Promise<void> | undefined {
-    return this.#wait?.promise
+    return (this.#hold ?? this.#wait)?.promise
+  }
+
+  get isHeld(): boolean {
+    return this.#hold !== undefined
+  }
+
+  /** Makes senders wait without a deadline, because this peer is known to have lost entries. */
+  hold(): void {
+    this.#hold ??= Promise.withResolvers()
+  }
+
+  release(): void {
+    this.#hold?.resolve()
+    this.#hold = undefined
   }
 
   get hasEnded(): boolean {

@@ -82,7 +82,7 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
     case 'identity-shared':
       return 'Another process uses the key of this peer, perhaps from a copied data directory.'
     case 'identity-new':
-      return 'The data directory had no key, so this peer has a new id.'
+      return 'The key in the data directory was missing or damaged, so this peer has a new id.'
     case 'storage-full':
       return ['The disk is full: ', <Topic key="topic" name={event.topic} />, ' could not be written.']
     case 'storage-failed':
@@ -99,6 +99,7 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
     case 'not-joined':
     case 'not-handed-over':
     case 'unsent-removed':
+    case 'state-damaged':
     case 'limit-reached':
       return event.reason
     default:

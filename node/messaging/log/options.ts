@@ -18,6 +18,8 @@ export interface LogsOptions
     > {
   host: Host
   store: Store
+  /** While settings may be missing, their defaults must remove no records. */
+  damage: { readonly lacksSettings: boolean }
   isMemory: boolean
   /** The interval between disk syncs. If it is above 0, a power failure can lose acknowledged batches. */
   syncEveryMs: number

@@ -115,7 +115,12 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     this.replicas = new Replicas(this, shared)
     this.friends = options.friends
     this.creation = new Creation(this, options)
-    this.recovery = new Recovery({ ...shared, me: options.host.id, open: (topic) => this.replicas.open(topic) })
+    this.recovery = new Recovery({
+      ...shared,
+      me: options.host.id,
+      open: (topic) => this.replicas.open(topic),
+      wasShed: (topic) => this.replicas.wasShed(topic),
+    })
     this.leaders = new Leaders(this, options.presence)
     this.calls = new LeaderCalls(this, options)
     this.blocks = new Blocks(this)
@@ -145,7 +150,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       onMisbehaved,
     })
     await this.replicas.resume()
-    for (const entry of this.entries.all()) this.#onLog(entry)
+    for (const entry of this.entries.all()) this.creation.openIfFounder(entry)
   }
 
   get me(): ReplicaId {
@@ -313,17 +318,11 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       this.#onDeleted(ref)
       return
     }
-    if (this.remotes !== undefined) this.#onLog(entry)
+    if (this.remotes !== undefined) this.creation.openIfFounder(entry)
     // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
     // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
     for (const topic of this.#listeners.byKey.keys())
       if (this.entries.ofTopic(topic)?.name === ref.name) this.changed(topic)
-  }
-
-  #onLog(entry: LogEntry): void {
-    // Even without a replica, an earlier release would take the queue for an empty classic queue.
-    if (entry.queue) this.clock.tasks.run('raise the format', this.#options.store.raiseFormat(), diskErrors)
-    this.creation.openIfFounder(entry)
   }
 
   #onDeleted({ name, id }: Pick<LogEntry, 'name' | 'id'>): void {

@@ -25,7 +25,7 @@ import type { ZoneCopy } from './zone-copy.ts'
 export type CarryReason = TopicStatus['because'][number]
 
 export interface ReplicaPlacementOptions
-  extends Pick<RetentionOptions, 'isRefusing' | 'onFull'>,
+  extends Pick<RetentionOptions, 'isRefusing' | 'onFull' | 'damage'>,
     Pick<UnsentOptions, 'me' | 'sync' | 'members' | 'clock' | 'neverDrop' | 'joining' | 'onUnsentRemoved'> {
   store: Store
   presence: Presence
@@ -112,6 +112,7 @@ export class ReplicaPlacement {
       unsent: this.unsent,
       rule: options.retention,
       settings: (topic) => registry.settings(topic),
+      damage: options.damage,
       isRefusing: options.isRefusing,
       onFull: options.onFull,
       totalBytesMax: options.bytesMax,

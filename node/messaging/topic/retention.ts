@@ -18,6 +18,8 @@ import type { Unsent } from './unsent.ts'
 export interface RetentionOptions {
   rule: RetentionRule
   unsent: Unsent
+  /** While settings may be missing, their defaults must remove no records. */
+  damage?: { readonly lacksSettings: boolean } | undefined
   /** Returns the topic's cluster-wide settings. */
   settings(topic: TopicName): StoredSettings
   /** Whether the topic stores a queue that refuses messages when it is full, and must therefore drop none. */
@@ -102,6 +104,7 @@ export class Retention {
     const settings = this.#options.settings(topic)
     // `topic/compaction` shortens compacted topics, and applies the retention rules to their records without a key.
     if (settings.compact) return { segmentBytesMax: compactSegmentBytes(log) }
+    if (kind === undefined && this.#options.damage?.lacksSettings) return {}
     if (kind === undefined) return stricter(this.#peerRuleOf(topic), settings)
     // `group/journal/compaction` and `topic/cursor-compaction` shorten control topics.
     if (isSummed(kind)) return {}

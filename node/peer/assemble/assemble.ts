@@ -26,6 +26,7 @@ import { describeProcess } from './describe-process.ts'
 import { watchDisk } from './disk-needs.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
+import { noteFacts } from './registry-entries.ts'
 
 /** How long the events from the peer's start are buffered for the application's first listener. */
 const earlyEventsMs = 1_000
@@ -34,6 +35,7 @@ export async function assemble(assembly: Assembly): Promise<void> {
   const network = await assembleNetwork(assembly)
   assembly.modules = withAdministration(assembly, { ...network, ...assembleMessaging(assembly, network) })
   watchDisk(assembly, assembly.modules)
+  noteFacts(assembly.modules)
   await resume(assembly, assembly.modules)
 }
 
@@ -71,7 +73,17 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   })
   onClose(() => membership.close())
   const outdated = () => members.outdated()
-  const users = new MeshUsers({ registry: entries, random, clock, view, tell, registryFetched, outdated })
+  const mayHaveHadUsers = () => modules.damage.mayHaveHadUsers
+  const users = new MeshUsers({
+    registry: entries,
+    random,
+    clock,
+    view,
+    tell,
+    registryFetched,
+    outdated,
+    mayHaveHadUsers,
+  })
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })

@@ -10,6 +10,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { Scheduler } from '../../broker/schedules.ts'
 import type { MeshSchemas } from '../../broker/schemas.ts'
 import type { UnmetOptions } from '../../broker/unmet-options.ts'
+import type { StateDamage } from '../../cluster/backup/damage.ts'
 import type { PinningDisk } from '../../cluster/backup/pins.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
@@ -77,6 +78,7 @@ export interface Assembly extends PeerParts {
 
 export interface NetworkModules {
   store: Store
+  damage: StateDamage
   key: SigningKey
   hybrid: HybridClock
   /** The time since which the peer's retention limits have not been relaxed, in ms since 1970. */

@@ -10,6 +10,7 @@ import { quotaKind } from '../../broker/quotas.ts'
 import { cancelledScheduleKind } from '../../broker/schedules.ts'
 import { tenantKind } from '../../broker/tenancy.ts'
 import { userKinds } from '../../broker/user-entries.ts'
+import { StateDamage, stateOptionsOf } from '../../cluster/backup/damage.ts'
 import { Claims } from '../../cluster/claim/claims.ts'
 import { Calls } from '../../cluster/members/calls.ts'
 import { MemberEntries, memberKinds } from '../../cluster/members/entries.ts'
@@ -44,7 +45,7 @@ import { advertiseRetention } from '../../network/presence/advertised-retention.
 import { Presence } from '../../network/presence/presence.ts'
 import { Sync } from '../../network/sync/sync.ts'
 import { HybridClock } from '../../storage/feed/hlc.ts'
-import { identityOf } from '../../storage/store/identity.ts'
+import { hasKeyChanged, identityOf } from '../../storage/store/identity.ts'
 import { openStore } from '../../storage/store/store.ts'
 import { type Assembly, modulesOf, type NetworkModules } from './assembly.ts'
 import { onRegistryEntry } from './registry-entries.ts'
@@ -56,6 +57,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   const store = await openStore(
     { ...ports, disk: assembly.disk },
     {
+      ...stateOptionsOf(events, options.data),
       data: options.data,
       topicBytesMax: Math.min(options.retention.maxBytes ?? Infinity, ports.disk.bytesMax ?? Infinity),
       freeBytesMin: options.minFreeBytes,
@@ -64,9 +66,11 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   )
   onClose(() => store.close())
   for (const found of store.found) events.emit({ type: 'damage-found', ...found })
+  const damage = await StateDamage.open({ store, disk: ports.disk, clock, events, data: options.data })
 
   const { seed, isNew } = await identityOf(ports, options.data)
-  if (isNew && store.topics().length > 0) events.emit({ type: 'identity-new' })
+  if ((await hasKeyChanged(store.state, seed)) || (isNew && store.topics().length > 0))
+    events.emit({ type: 'identity-new' })
   const key = signingKeyOf(seed)
   const onRefused = (address: string, reason: string) => events.emit({ type: 'refused', address, reason })
   let isShared = false
@@ -190,6 +194,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })
   onClose(() => exchange.close())
+  if (damage.expectsMember) exchange.firstSync.hold()
   const view: View = new View({
     me: host.id,
     clock: host.clock,
@@ -269,7 +274,8 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       calls,
       clock: host.clock,
       random,
-      expectPeers: options.expectPeers,
+      // A peer that has forgotten all other members must not elect a council of its own.
+      expectPeers: Math.max(options.expectPeers, damage.expectsMember && !members.entries.knowsOther(host.id) ? 2 : 1),
       roundTrips,
       view,
       links: () => friends.links(),
@@ -340,6 +346,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
 
   return {
     store,
+    damage,
     key,
     hybrid,
     retainsSince: since,

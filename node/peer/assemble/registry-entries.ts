@@ -2,7 +2,7 @@ import { isOwn } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { configuredBy, type Deletion, deletionOf } from '../../cluster/registry/topics.ts'
 
-import type { Assembly } from './assembly.ts'
+import type { Assembly, Modules } from './assembly.ts'
 
 export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   const { modules, members, events } = assembly
@@ -22,12 +22,19 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   modules?.logs.onEntry(entry)
   modules?.schemas.gate.onEntry(entry.name)
   modules?.broker.users.accounts.onEntry(entry.name)
+  if (modules !== undefined) noteFacts(modules)
   const deletion = deletionOf(entry)
   if (deletion !== undefined)
     void onDeleted(assembly, deletion).catch((error) => events.onStorageError(deletion.topic, error))
   // New settings can mean that a deleted topic was recreated, so pattern subscriptions must check the topic again.
   const configured = configuredBy(entry)
   if (configured !== undefined) modules?.topics.patterns.watch.onTopic(configured)
+}
+
+/** Notes outside the registry what the peer must know even if it loses the registry. */
+export function noteFacts({ damage, broker, members, host }: Modules): void {
+  if (broker.users.accounts.areKnown) damage.note('users')
+  if (members.entries.knowsOther(host.id)) damage.note('members')
 }
 
 async function onDeleted({ modules, events }: Assembly, deletion: Deletion): Promise<void> {

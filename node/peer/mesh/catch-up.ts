@@ -1,6 +1,7 @@
 /**
  * Finds out when a starting peer has fetched what it missed. Until then, the peer is not ready. A restored peer also
- * holds back deliveries, because its acknowledgements are as old as its backup.
+ * holds back deliveries, because its acknowledgements are as old as its backup. A peer whose state database was damaged
+ * counts as restored.
  */
 import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
@@ -12,7 +13,7 @@ import type { MembershipOptions } from './membership.ts'
 const lookMs = 100
 const topicsAtOnce = 50
 const aloneReason =
-  'This peer was restored from a backup, and delivers no messages until it has met another member. Start the other members. If they are lost, run `grapevine peer delete NAME --force` for each of them.'
+  'This peer was restored from a backup or has rebuilt its state, and delivers no messages until it has met another member. Start the other members. If they are lost, run `grapevine peer delete NAME --force` for each of them.'
 
 export class CatchUp {
   readonly #options: MembershipOptions
@@ -33,8 +34,9 @@ export class CatchUp {
 
   /** Call this when the peer has begun to look for other peers. Other peers check only if they are asked. */
   resume(): void {
-    if (this.#restoredFrom === undefined) return
     const { tasks } = this.#options.clock
+    if (this.#options.damage.isRecovering) tasks.run('recover from damage', this.#recover(), operatingErrors)
+    if (this.#restoredFrom === undefined) return
     tasks.run('catch up', this.#start())
     tasks.run('warn of a restored peer', this.#warnWhileAlone(), operatingErrors)
   }
@@ -47,8 +49,9 @@ export class CatchUp {
 
   /** Whether this peer was restored, and has yet to meet one of the other members. */
   get awaitsMember(): boolean {
-    const { me, members } = this.#options
-    if (this.#restoredFrom === undefined || this.#linkedMembers().length > 0) return false
+    const { me, members, damage } = this.#options
+    if ((this.#restoredFrom === undefined && !damage.expectsMember) || this.#linkedMembers().length > 0) return false
+    if (damage.expectsMember && !members.entries.knowsOther(me)) return true
     return members.entries
       .peers()
       .some((peer) => peer !== me && peer !== this.#restoredFrom && members.entries.removalOf(peer) === undefined)
@@ -85,6 +88,26 @@ export class CatchUp {
     return this.#running
   }
 
+  async #recover(): Promise<void> {
+    const { damage, exchange, logs, clock } = this.#options
+    const hasFetched = () => exchange.wasEverLevel && this.#linkedMembers().length > 0
+    const isAlone = () => !this.awaitsMember && this.#linkedMembers().length === 0
+    while (!hasFetched() && !isAlone()) await clock.tasks.sleep(lookMs)
+    exchange.firstSync.release()
+    await Promise.all([logs.recovery.recoverOwn(), this.#awaitSettings(hasFetched)])
+    if (!this.#isClosed) damage.end()
+  }
+
+  /** A peer that does not know whether it had other members goes on alone, but still takes their settings. */
+  async #awaitSettings(hasFetched: () => boolean): Promise<void> {
+    const { damage, logs, clock } = this.#options
+    if (!damage.mayHaveHadMember) return
+    const isLate = !hasFetched()
+    while (!hasFetched()) await clock.tasks.sleep(lookMs)
+    damage.onSettingsFetched()
+    if (isLate) await logs.recovery.recoverOwn()
+  }
+
   async #warnWhileAlone(): Promise<void> {
     const { clock, onLimit } = this.#options
     await clock.tasks.sleep(limits.restoredAloneMs)
@@ -97,7 +120,10 @@ export class CatchUp {
   async #run(): Promise<void> {
     const { me, members, state, clock } = this.#options
     const mayHaveMissed = () =>
-      members.cards().length > 1 || members.entries.peers().some((peer) => peer !== me) || members.isJoining
+      members.cards().length > 1 ||
+      members.entries.peers().some((peer) => peer !== me) ||
+      members.isJoining ||
+      this.awaitsMember
     if (mayHaveMissed()) await members.triedAll()
     while (members.unanswered().length > 0 && !this.#isClosed) await clock.tasks.sleep(lookMs)
     if (mayHaveMissed()) await this.#withMember(() => this.#fetchAll())

@@ -13,11 +13,13 @@ import type { PeerEvents } from '../../base/peer-events.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { LogStatus, PeerId } from '../../base/types.ts'
+import type { StateDamage } from '../../cluster/backup/damage.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import { Holdings } from '../../cluster/members/holdings.ts'
 import type { Joining } from '../../cluster/members/joining.ts'
 import type { Members } from '../../cluster/members/members.ts'
+import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import type { OnLimit } from '../../messaging/topic/stall-alerts.ts'
 import type { Friends } from '../../network/friends/friends.ts'
@@ -44,7 +46,13 @@ export interface MembershipOptions {
   readonly state: StateDb
   /** A monotonic clock. */
   readonly clock: Clock
-  readonly logs: { statuses(isLocal: boolean): Promise<LogStatus[]>; countVotes(): number }
+  readonly damage: StateDamage
+  readonly exchange: Pick<RegistryExchange, 'firstSync' | 'wasEverLevel'>
+  readonly logs: {
+    statuses(isLocal: boolean): Promise<LogStatus[]>
+    countVotes(): number
+    readonly recovery: { recoverOwn(): Promise<void> }
+  }
   /** Resolves when this peer's registry has what the registries of the connected peers have. */
   level(): Promise<void>
   readonly onLimit: OnLimit

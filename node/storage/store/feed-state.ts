@@ -5,7 +5,6 @@
  * - `feed/<topic>/<feed>`: a `FeedStart` as JSON. Without this entry, batches that retention removed would look lost
  *   and would be fetched again.
  */
-import type { AbstractBatchOptions } from 'abstract-level'
 import type { StateDb } from '../../base/ports.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { openHead } from '../../base/wire/head.ts'
@@ -22,7 +21,7 @@ export interface FeedStart {
 }
 
 /** The LevelDB option that makes a write survive a power cut. The in-memory state database ignores it. */
-export const synced: AbstractBatchOptions<string, Uint8Array> & { sync: boolean } = { sync: true }
+export const synced: { sync: boolean } = { sync: true }
 
 export class FeedState {
   readonly #state: StateDb

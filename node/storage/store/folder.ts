@@ -1,13 +1,13 @@
 /** The layout of a data directory. See docs/internals/store.md, "Files on disk". */
 import { createHash } from 'node:crypto'
-import { Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { TopicName } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 
 const formatPath = 'format'
-const formatVersion = 3
+/** The format of this release, which is the first with checksums in the state database. */
+export const checkedFormat = 4
 const topicsFolder = 'topics'
 const nameFile = 'name'
 const nameBytesMax = 240
@@ -15,89 +15,50 @@ const nameBytesMax = 240
  * Entries that do not stop a directory from counting as new: files that a running peer wrote after the directory was
  * emptied, and entries that are usual in the root of a volume.
  */
-const harmless = /^(state|topics|journal|peer\.json|lost\+found|\..*)$/
+const harmless = /^(state|state-mark|state-damaged|topics|journal|peer\.json|lost\+found|\..*)$/
 const own = /^(format|key|token|mesh)$/
 const keyBytes = 32
 
+export interface Folder {
+  /** Undefined if the file `format` is missing or empty. */
+  readonly format: number | undefined
+  readonly hasKey: boolean
+  readonly hasJournal: boolean
+}
+
 /**
- * Checks that the directory is new or belongs to Grapevine. Unless it is `ours`, the caller must take the lock and then
- * call `markFolder`. An `unmarked` directory has a journal. Rejects with `FolderTooNew` or `FolderInvalid`.
+ * Checks that the directory is new or belongs to Grapevine. Rejects with `FolderTooNew` or `FolderInvalid`. `folder` is
+ * the directory's name in messages.
  */
-export async function checkFolder(disk: Disk, folder: string): Promise<'ours' | 'new' | 'unmarked'> {
+export async function checkFolder(disk: Disk, folder: string): Promise<Folder> {
   const all = await disk.list('')
-  const withoutFormat = all.includes('journal') ? 'unmarked' : 'new'
+  const found = { hasKey: all.includes('key'), hasJournal: all.includes('journal') }
   const names = all.filter((name) => !harmless.test(name))
   const text = names.includes(formatPath) ? await readText(disk, formatPath) : ''
-  if (text === '' && names.every((name) => name === formatPath)) return withoutFormat
-  if (text === '' && names.includes('key') && names.every((name) => own.test(name)) && (await hasKey(disk)))
-    return withoutFormat
+  if (text === '' && names.every((name) => name === formatPath)) return { ...found, format: undefined }
+  const isOurs = async () => found.hasKey && names.every((name) => own.test(name)) && (await hasKey(disk))
+  if (text === '' && (await isOurs())) return { ...found, format: undefined }
   const format = Number(/^grapevine (\d{1,9})\n$/.exec(text)?.[1] ?? 0)
+  const path = `${folder}/${formatPath}`
   if (format === 0) {
-    throw new GrapevineError(
-      'FolderInvalid',
-      `${folder} is not empty and is not a Grapevine data directory. Choose another directory.`,
-      {
-        folder,
-      },
-    )
+    const message = (await isOurs())
+      ? `${path} is damaged. Delete that file, and start the peer again with the release that last used the directory.`
+      : `${folder} is not empty and is not a Grapevine data directory. Choose another directory.`
+    throw new GrapevineError('FolderInvalid', message, { folder })
   }
-  if (format > formatVersion) {
+  if (format > checkedFormat) {
     throw new GrapevineError(
       'FolderTooNew',
-      `${folder} has format ${format}; this Grapevine reads up to ${formatVersion}. Use a newer Grapevine, or another folder.`,
-      { folder, format, supported: formatVersion },
+      `${folder} has format ${format}; this Grapevine reads up to ${checkedFormat}. Use a newer Grapevine, or another folder. If no newer release has used it, ${path} is damaged: delete that file.`,
+      { folder, format, supported: checkedFormat },
     )
   }
-  return 'ours'
+  return { ...found, format }
 }
 
+/** The text keeps its length, so raising the format needs no free space. */
 export async function markFolder(disk: Disk): Promise<void> {
-  await writeText(disk, formatPath, formatText(1))
-}
-
-/** Returns the text of the file `format` for a copy of the directory that has no journal. */
-export function formatWithoutJournal(text: string): string {
-  return text === formatText(3) ? formatText(1) : text
-}
-
-function formatText(format: number): string {
-  return `grapevine ${format}\n`
-}
-
-/**
- * Makes the releases before 0.3.0 refuse a directory that they would misread. They open only format 1. Format 2 is
- * permanent. Format 3 is format 1 with a journal, until an orderly stop or a replay.
- */
-export class FolderFormat {
-  readonly #disk: Disk
-  readonly #changes = new Serial()
-  #text: string | undefined
-
-  constructor(disk: Disk) {
-    this.#disk = disk
-  }
-
-  raise(): Promise<void> {
-    return this.#change([1, 3], 2)
-  }
-
-  beforeJournal(): Promise<void> {
-    return this.#change([1], 3)
-  }
-
-  afterJournal(): Promise<void> {
-    return this.#change([3], 1)
-  }
-
-  /** The text keeps its length, so the write needs no free space. */
-  #change(from: readonly number[], to: number): Promise<void> {
-    return this.#changes.run(async () => {
-      this.#text ??= await readText(this.#disk, formatPath)
-      if (!from.map(formatText).includes(this.#text)) return
-      await writeText(this.#disk, formatPath, formatText(to))
-      this.#text = formatText(to)
-    })
-  }
+  await writeText(disk, formatPath, `grapevine ${checkedFormat}\n`)
 }
 
 async function hasKey(disk: Disk): Promise<boolean> {
@@ -194,7 +155,7 @@ async function readText(disk: Disk, path: string): Promise<string> {
   }
 }
 
-async function writeText(disk: Disk, path: string, text: string): Promise<void> {
+export async function writeText(disk: Disk, path: string, text: string): Promise<void> {
   const file = await disk.open(path)
   try {
     await file.write([Buffer.from(text)], 0)

@@ -1,6 +1,20 @@
 /** Loads or creates the private key that identifies a peer. */
+import { createHmac } from 'node:crypto'
 import { GrapevineError } from '../../base/errors.ts'
-import type { Ports } from '../../base/ports.ts'
+import type { Ports, StateDb } from '../../base/ports.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
+import { sameBytes } from '../../base/wire/bytes.ts'
+
+export const keyCheckKey = 'key-check'
+
+/** Whether the key differs from that of the last start. Any 32 bytes are a key, so its file cannot show damage. */
+export async function hasKeyChanged(state: StateDb, seed: Uint8Array): Promise<boolean> {
+  const check = createHmac('sha256', seed).update('grapevine key check 1').digest().subarray(0, 8)
+  const before = await state.get(keyCheckKey)
+  if (before !== undefined && sameBytes(before, check)) return false
+  await state.put(keyCheckKey, check).catch(expecting(...diskErrors))
+  return before !== undefined
+}
 
 /** Returns the Ed25519 seed stored in the data directory. Creates the seed on the first start. */
 export async function identityOf(

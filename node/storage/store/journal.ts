@@ -9,7 +9,6 @@ import { Serial, sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer } from '../../base/ports.ts'
 import { diskErrors, expecting, isSystemError } from '../../base/tasks.ts'
-import type { FolderFormat } from './folder.ts'
 import {
   damageMarkPath,
   encodeEntries,
@@ -21,7 +20,7 @@ import {
   removeJournal,
   replayJournal,
 } from './journal-file.ts'
-import { isDiskFull, storageError } from './log-tail.ts'
+import { storageError } from './log-tail.ts'
 
 export interface UnsyncedSegment {
   /** Syncs the file. Resolves with false if this sync or any earlier operation has failed. */
@@ -46,7 +45,6 @@ interface JournalFile {
 export interface JournalParts {
   disk: Disk
   clock: Clock
-  format: FolderFormat
   /** Returns the free space above the disk's watermark. */
   spareBytes(): number
 }
@@ -72,13 +70,12 @@ export class Journal {
 
   /** Replays and removes the files of the previous process. Resolves with whether entries were damaged. */
   async recover(): Promise<boolean> {
-    const { disk, clock, format } = this.#parts
+    const { disk, clock } = this.#parts
     // The order is irrelevant, because no two entries overlap.
     for (const name of await journalsOf(disk)) {
       await replayJournal(disk, name)
       await removeJournal(disk, name)
     }
-    await format.afterJournal().catch(expecting(isDiskFull))
     if (!(await hasDamageMark(disk))) return false
     // The mark outlasts a failed start, in which the replicas may not have stored that they are unsure.
     const unmark = () => clock.tasks.run('remove a mark', disk.remove(damageMarkPath), diskErrors)
@@ -138,7 +135,6 @@ export class Journal {
     if (!this.#wasUsed) return
     try {
       await this.#checkpoint()
-      await this.#parts.format.afterJournal()
     } catch (error) {
       this.#report(error)
       await this.#current?.file?.close().catch(expecting(isSystemError))
@@ -152,7 +148,7 @@ export class Journal {
   }
 
   async #write(appends: readonly Append[]): Promise<boolean> {
-    const { disk, clock, format } = this.#parts
+    const { disk, clock } = this.#parts
     // Other logs append in the same turn of the event loop.
     await sleep(clock, 0)
     this.#next = undefined
@@ -166,7 +162,6 @@ export class Journal {
     const bytes = encodeEntries(journal.name, start, appends)
     journal.bytes += bytes.length
     try {
-      if (journal.file === undefined) await format.beforeJournal()
       journal.file ??= await disk.open(`${journalFolder}/${journal.name}`, { grows: true })
       await journal.file.write([bytes], start)
     } catch (error) {

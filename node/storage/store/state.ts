@@ -7,35 +7,30 @@ import { join, resolve } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, StateDb } from '../../base/ports.ts'
-import { expecting, isSystemError } from '../../base/tasks.ts'
+import type { Clock, StateFiles, StateLevel } from '../../base/ports.ts'
+import { awaitedElsewhere, expecting, isSystemError } from '../../base/tasks.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { makeFolder } from './disk.ts'
 import { folderNotCreated } from './folder-access.ts'
 import { isDiskFull } from './log-tail.ts'
 import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
+import { finishReplacing, lacksCurrent, linkFiles, newDraft, replaceWithDraft, unlinkFiles } from './state/files.ts'
 import { compactCleared, compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
 import { StateRoom } from './state-room.ts'
-
-interface PutGroup {
-  readonly puts: { type: 'put'; key: string; value: Uint8Array }[]
-  sync: boolean
-  written: Promise<unknown>
-}
 
 type Level = ClassicLevel<string, Uint8Array>
 
 /**
- * Opens the state database, in memory if `folder` is null. A damaged database is repaired, which can lose some of its
- * entries. If a `clock` is given, the database is compacted after each burst of writes. Rejects with
+ * Opens the state database, in memory if `folder` is null. LevelDB repairs files that it cannot open, which
+ * can lose rows. If a `clock` is given, the database is compacted after each burst of writes. Rejects with
  * `FolderInUse` or `StorageFailed`.
  */
-export async function openState(folder: string | null, clock?: Clock): Promise<StateDb> {
+export async function openState(folder: string | null, clock?: Clock): Promise<StateLevel> {
   if (folder === null) {
     const { MemoryLevel } = await import('memory-level')
     const memory = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view' })
     await memory.open()
-    return withClosedError(memory as unknown as StateDb)
+    return withClosedError(memory as unknown as StateLevel)
   }
   await levelDb()
   const path = resolve(folder, 'state')
@@ -55,13 +50,13 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
     handle?.close().catch(() => undefined)
   }
   try {
-    const level = await openLevel(path).catch((error) => openAgain(path, error))
+    const level = await openFiles(path)
     await keepReserve(path, limits.diskReserveBytesMin)
     const freeBytes = () => freeBytesAt(path)
     const stopCompacting = clock && compactWhenQuiet(level, clock, freeBytes)
     if (clock) compactCleared(level, clock, freeBytes)
     const room = new StateRoom(path, clock)
-    const state = reopenAfterFailure(level as unknown as StateDb, room.isEnoughToReopen, room)
+    const state = reopenAfterFailure(level as unknown as StateLevel, room.isEnoughToReopen, room)
     return withClosedError(state, () => {
       stopCompacting?.()
       release()
@@ -78,14 +73,37 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
   }
 }
 
-async function openAgain(path: string, error: unknown): Promise<Level> {
+async function openFiles(path: string): Promise<Level & { files: StateFiles }> {
+  await finishReplacing(path)
+  await linkFiles(path)
+  let wasRepaired = false
+  const repair = async () => {
+    await assertReadable(path)
+    await (await levelDb()).repair(path)
+    wasRepaired = true
+  }
+  if (await lacksCurrent(path)) await repair()
+  const level = await openLevel(path).catch(async (error) => {
+    if (reasonOf(error).code === 'LEVEL_LOCKED') await unlinkFiles(path)
+    return openAgain(path, error, repair)
+  })
+  const replace: StateFiles['replace'] = async (keptIn, fill) => {
+    const fresh = await openLevel(await newDraft(path))
+    await fill(fresh as unknown as StateLevel).finally(() => fresh.close())
+    await level.close()
+    await replaceWithDraft(path, keptIn)
+    await level.open()
+  }
+  return Object.assign(level, { files: { wasRepaired, replace, release: () => unlinkFiles(path) } })
+}
+
+async function openAgain(path: string, error: unknown, repair: () => Promise<void>): Promise<Level> {
   if (isOutOfSpace(error, await freeBytesAt(path))) {
     if (!(await spendReserve(path, tableBytes))) throw error
-    return openLevel(path).catch((next) => openAgain(path, next))
+    return openLevel(path).catch((next) => openAgain(path, next, repair))
   }
   if (!isRepairable(error)) throw error
-  await assertReadable(path)
-  await (await levelDb()).repair(path)
+  await repair()
   return openLevel(path)
 }
 
@@ -161,12 +179,10 @@ const writes = new Set<string | symbol>(['put', 'del', 'batch', 'clear'])
  * Serialises writes, and reopens the database after a failed write, because LevelDB would otherwise lose later writes.
  * See docs/internals/store.md, "Writing and syncing".
  */
-export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolean>, room?: StateRoom): StateDb {
+export function reopenAfterFailure(level: StateLevel, hasRoom: () => Promise<boolean>, room?: StateRoom): StateLevel {
   let last: Promise<unknown> = Promise.resolve()
   let failed: unknown
   let isClosed = false
-  let unfinished = 0
-  let waitingPuts: PutGroup | undefined
   const reopen = async () => {
     if (!(await hasRoom())) throw failed
     await level.close()
@@ -187,10 +203,7 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
     })
   }
   const write = (act: () => Promise<unknown>, changes: unknown): Promise<unknown> => {
-    waitingPuts = undefined
-    unfinished++
     const written: Promise<unknown> = last.then(async () => {
-      if (waitingPuts?.written === written) waitingPuts = undefined
       for (let tries = 1; ; tries++) {
         try {
           return await attempt(act, bytesOf(changes))
@@ -205,29 +218,14 @@ export function reopenAfterFailure(level: StateDb, hasRoom: () => Promise<boolea
         }
       }
     })
-    const finish = () => unfinished--
-    // The caller gets the error from `written`.
-    last = written.then(finish, finish)
+    last = written.catch(awaitedElsewhere)
     return written
-  }
-  // Puts that wait behind another write are written as one batch, so that they share a sync.
-  const put = (key: string, value: Uint8Array, options?: { sync?: boolean }): Promise<unknown> => {
-    const group = waitingPuts ?? { puts: [], sync: false, written: Promise.resolve() }
-    group.sync ||= options?.sync === true
-    if (group.puts.push({ type: 'put', key, value }) > 1) return group.written
-    group.written = write(() => {
-      const { puts, sync } = group
-      return puts.length > 1 ? level.batch(puts, { sync } as object) : level.put(key, value, { sync } as object)
-    }, group.puts)
-    if (unfinished > 1) waitingPuts = group
-    return group.written
   }
   return new Proxy(level, {
     get(target, name) {
       const value: unknown = Reflect.get(target, name, target)
       if (typeof value !== 'function') return value
       if (name === 'close') isClosed = true
-      if (name === 'put') return put
       return writes.has(name)
         ? (...given: unknown[]) => write(() => value.apply(target, given), given[0])
         : value.bind(target)
@@ -241,7 +239,7 @@ function bytesOf(changes: unknown): number {
 }
 
 /** Makes calls after `close` fail with `PeerClosed`. A database that failed to reopen keeps its original error. */
-function withClosedError(state: StateDb, onClosed = () => {}): StateDb {
+function withClosedError(state: StateLevel, onClosed = () => {}): StateLevel {
   let isClosed = false
   const fail = (error: unknown) => {
     const isLate = isClosed && (error as NodeJS.ErrnoException).code === 'LEVEL_DATABASE_NOT_OPEN'

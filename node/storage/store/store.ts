@@ -2,7 +2,7 @@
  * The entry point of the `store` module, which owns the data directory: one log of signed batches for each topic, and
  * the state database. Each operation passes through these components:
  *
- *     open     checkFolder → openState (takes the lock) → Journal → SegmentLog → recover → scrub (in the background)
+ *     open     checkFolder → openState (takes the lock) → checkState → Journal → SegmentLog → recover → scrub
  *     append   GroupCommit → LogTail → Disk and Journal → LogIndex
  *     read     LogIndex → BatchCache or OpenFiles
  *     repair   recover, scrub or a read finds damage → LogRepair
@@ -19,18 +19,21 @@ import { isSummed, type PassingKind, passingKindOf } from '../../base/wire/topic
 import { BatchCache } from './cache.ts'
 import { FeedState } from './feed-state.ts'
 import { OpenFiles } from './files.ts'
-import { checkFolder, FolderFormat, markFolder, topicFolder, topicsOf } from './folder.ts'
+import { checkFolder, topicFolder, topicsOf } from './folder.ts'
 import { Journal } from './journal.ts'
 import { journalFolder } from './journal-file.ts'
 import { journaledDisk } from './journaled-disk.ts'
 import { SegmentLog } from './log.ts'
 import { segmentsPerTopicMin, storageError } from './log-tail.ts'
 import { DiskSpace } from './space.ts'
+import { checkState, type OpenedState, type StateOptions } from './state/open.ts'
 import { SyncMarks } from './sync-marks.ts'
 import type { DamageEvent, DamageFound, TopicLog } from './topic-log.ts'
 
 export interface Store {
   readonly state: StateDb
+  /** What the check of the state database has found. */
+  readonly checked: Omit<OpenedState, 'state'>
   readonly space: DiskSpace
   readonly found: readonly DamageFound[]
   /** Resolves when the background scrub has checked all records for damage, or when the store is closed. */
@@ -42,8 +45,6 @@ export interface Store {
    */
   open(topic: TopicName): Promise<TopicLog>
   remove(topic: TopicName): Promise<void>
-  /** Makes the releases before 0.3.0 refuse the data directory. */
-  raiseFormat(): Promise<void>
   bytes(): number
   /**
    * Returns the current segment files of all logs. Only a repair modifies the first `bytes` bytes of a file. While a
@@ -53,7 +54,7 @@ export interface Store {
   close(): Promise<void>
 }
 
-export interface StoreOptions {
+export interface StoreOptions extends StateOptions {
   /** The data directory's name, for error messages. Null for a peer in memory. */
   data: string | null
   onDamage?: (event: DamageEvent) => void
@@ -75,12 +76,15 @@ export async function openStore(ports: StorePorts, options: StoreOptions): Promi
   const asStorageError = (error: unknown) => {
     throw storageError(error, name)
   }
-  const kind = await checkFolder(ports.disk, name).catch(asStorageError)
-  const state = await ports.openState()
+  const { disk, clock } = ports
+  const folder = await checkFolder(disk, name).catch(asStorageError)
+  const level = await ports.openState()
+  let state: StateDb = level
   try {
-    if (kind !== 'ours') await markFolder(ports.disk)
-    const store = new SegmentStore(ports, state, await SyncMarks.open(ports.disk, ports.clock), options)
-    await store.openAll(kind === 'new').catch((error) => {
+    const opened = await checkState({ ...options, level, disk, clock, folder })
+    state = opened.state
+    const store = new SegmentStore(ports, opened, await SyncMarks.open(disk, clock), options)
+    await store.openAll(folder.hasJournal).catch((error) => {
       store.space.close()
       throw error
     })
@@ -93,10 +97,10 @@ export async function openStore(ports: StorePorts, options: StoreOptions): Promi
 
 class SegmentStore implements Store {
   readonly state: StateDb
+  readonly checked: Store['checked']
   readonly space: DiskSpace
   readonly found: DamageFound[] = []
   scrubbed = Promise.resolve()
-  readonly #format: FolderFormat
   readonly #journal: Journal
   readonly #ports: StorePorts
   readonly #options: StoreOptions
@@ -110,14 +114,14 @@ class SegmentStore implements Store {
    */
   readonly #opening = new Map<TopicName, Promise<SegmentLog>>()
 
-  constructor(ports: StorePorts, state: StateDb, marks: SyncMarks, options: StoreOptions) {
+  constructor(ports: StorePorts, { state, ...checked }: OpenedState, marks: SyncMarks, options: StoreOptions) {
     const { disk, clock } = ports
     const spareBytes = () => (this.space.freeBytes ?? Number.POSITIVE_INFINITY) - this.space.freeBytesMin
-    this.#format = new FolderFormat(disk)
-    this.#journal = new Journal({ disk, clock, format: this.#format, spareBytes })
+    this.#journal = new Journal({ disk, clock, spareBytes })
     const closeFiles = () => clock.tasks.run('close files', this.#files.close('topics/'))
     this.#ports = { ...ports, disk: journaledDisk(disk, this.#journal, closeFiles) }
     this.state = state
+    this.checked = checked
     this.#marks = marks
     this.#options = options
     const { freeBytesMin } = options
@@ -131,8 +135,8 @@ class SegmentStore implements Store {
     this.#files = new OpenFiles(this.#ports.disk, limits.openFilesMax, ports.clock)
   }
 
-  async openAll(isNew: boolean): Promise<void> {
-    const isUnsure = !isNew && (await this.#journal.recover())
+  async openAll(hasJournal: boolean): Promise<void> {
+    const isUnsure = hasJournal && (await this.#journal.recover())
     for (const topic of await topicsOf(this.#ports.disk)) {
       // A damaged entry no longer says whose records it held.
       if (isUnsure) this.found.push({ topic, file: journalFolder, position: 0, bytes: 0, kind: 'torn-end', isUnsure })
@@ -170,12 +174,6 @@ class SegmentStore implements Store {
     await this.#marks.remove(topic)
     await this.#ports.disk.remove(await topicFolder(this.#ports.disk, topic))
     await new FeedState(this.state, topic).clearStarts()
-  }
-
-  raiseFormat(): Promise<void> {
-    return this.#format.raise().catch((error) => {
-      throw storageError(error, 'format')
-    })
   }
 
   bytes(): number {

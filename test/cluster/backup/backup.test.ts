@@ -6,6 +6,7 @@ import * as assert from 'uvu/assert'
 import { type ArchiveEntry, entryOf, writeArchive } from '../../../node/cluster/backup/archive.ts'
 import type { Archiver } from '../../../node/cluster/backup/backup.ts'
 import { connectPeer, createBackup, type Peer, restoreBackup, startGateway, verifyBackup } from '../../../node/index.ts'
+import { unsealed } from '../../../node/storage/store/state/rows.ts'
 import { openState } from '../../../node/storage/store/state.ts'
 import { codeOf, eventsOf, peerOf, valuesOf } from '../../helper/mesh.ts'
 import { refusal } from '../../helper/refusal.ts'
@@ -131,7 +132,7 @@ test(
     )
     const promises = rows.filter(([key]) => key.startsWith('log/promised/'))
     assert.equal(
-      promises.map(([, value]) => Buffer.from(value).toString()),
+      promises.map(([key, value]) => Buffer.from(unsealed(key, value) ?? []).toString()),
       ['{}'],
     )
     assert.is(await codeOf(peerOf(use, { data: restored })), 'MeshChanged')

@@ -1,5 +1,4 @@
 /** Backups of a peer that stores only a part of its cluster's data, and restored peers that are out of date. */
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { createBackup, restoreBackup, verifyBackup } from '../../../node/index.ts'
@@ -18,9 +17,7 @@ test(
     await holder.log('orders', { partitions: 2, replicas: 1 }).create()
     await holder.log('orders').append('first', { partition: 1 })
     await holder.topic('news').publish('today')
-    assert.is(readFileSync(join(data, 'format'), 'utf8'), 'grapevine 1\n')
     await holder.queue('jobs', { engine: 'log' }).send('job')
-    assert.is(readFileSync(join(data, 'format'), 'utf8'), 'grapevine 2\n')
     const peer = await peerOf(use, { data: dir(), role: 'guest', keep: 0, join: await addressesOf(holder) })
     await until(
       async () => (await peer.logs()).length === 1 && (await peer.topics()).some(({ name }) => name === 'news'),

@@ -139,7 +139,7 @@ async function busy() {
 test('a few logs sync their own files', async () => {
   const machine = await new Machine().start()
   for (const _ of [1, 2, 3]) await machine.run(Promise.all(topics.slice(0, 3).map((topic) => machine.append(topic))))
-  assert.equal([machine.journals, machine.format], [[], 'grapevine 1\n'])
+  assert.equal(machine.journals, [])
 })
 
 test('many logs share their syncs, and lose nothing in a power cut', async () => {
@@ -158,16 +158,11 @@ test('a checkpoint syncs the segments, and removes the journal', async () => {
   await machine.survivesPowerCut()
 })
 
-test('earlier releases are locked out until the journal is gone, unless format 2 does that for good', async () => {
+test('an orderly stop removes the journal', async () => {
   const machine = await busy()
-  assert.is(machine.format, 'grapevine 3\n')
   await machine.run(machine.store.close())
-  assert.equal([machine.journals, machine.format], [[], 'grapevine 1\n'])
+  assert.equal([machine.journals, machine.format], [[], 'grapevine 4\n'])
   await machine.survivesPowerCut()
-  await machine.rounds(3)
-  await machine.run(machine.store.raiseFormat())
-  await machine.run(machine.store.close())
-  assert.is(machine.format, 'grapevine 2\n')
 })
 
 test('a replay does not write into a topic that was removed and created again', async () => {

@@ -179,6 +179,7 @@ test('a power cut finds no file gone that is not marked to be', async () => {
   const store = await openStore({ clock, disk, openState: async () => state }, { data: null, segmentBytesMax })
   const log = await store.open(topic)
   for (const batch of feed(1).many(60)) await log.append([batch])
+  done.length = 0
   await log.retain({ maxBytes: 4_000 }, clock.now())
   assert.is(done.filter((what) => what === 'synced').length, 1)
   assert.is(done[0], 'synced')

@@ -64,26 +64,6 @@ test('a state that was closed is not opened anew for who is late', async () => {
   assert.is(disk.opened, 0)
 })
 
-test('values that wait behind a write share one synced write, and do not overtake a deletion', async () => {
-  const calls: unknown[] = []
-  const level = {
-    put: async (key, _value, { sync }) => calls.push(['put', key, sync]),
-    batch: async (puts, { sync }) => calls.push(['batch', puts.map(({ key }) => key).join(''), sync]),
-    del: async (key) => calls.push(['del', key]),
-  }
-  const db = reopenAfterFailure(level as unknown as StateDb, async () => true)
-  const put = (key: string, options = {}) => db.put(key, new Uint8Array(1), options)
-  await Promise.all([put('a'), put('b'), put('c', { sync: true }), put('d'), db.del('b'), put('b')])
-  await put('e')
-  assert.equal(calls, [
-    ['put', 'a', false],
-    ['batch', 'bcd', true],
-    ['del', 'b'],
-    ['put', 'b', false],
-    ['put', 'e', false],
-  ])
-})
-
 const failed = (message: string) =>
   new Error('not open', { cause: Object.assign(new Error(message), { code: 'LEVEL_IO_ERROR' }) })
 

@@ -7,8 +7,9 @@ import { z } from 'zod'
 import { within } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import { awaitedElsewhere } from '../../../base/tasks.ts'
+import { awaitedElsewhere, expecting } from '../../../base/tasks.ts'
 import type { PeerId, RecoveredPartition, TopicName } from '../../../base/types.ts'
+import { isLogTopic } from '../../../base/wire/topic.ts'
 import type { Subject } from '../../../cluster/members/calls.ts'
 import { type LogEntries, type LogEntry, topicsOf } from '../catalog/entries.ts'
 import type { LogsOptions } from '../options.ts'
@@ -20,8 +21,9 @@ import { peerOf, type ReplicaId } from './replica-id.ts'
 export interface RecoveryOptions extends LogsOptions {
   readonly me: PeerId
   readonly waits: Waits
-  readonly entries: Pick<LogEntries, 'isDeleted'>
+  readonly entries: Pick<LogEntries, 'isDeleted' | 'ofTopic'>
   open(topic: TopicName): Promise<Partition>
+  wasShed(topic: TopicName): boolean
   isThere(replica: ReplicaId): boolean
 }
 
@@ -89,10 +91,41 @@ export class Recovery {
     return recovered
   }
 
+  /**
+   * Recovers the partitions whose only voter was this peer, before damage gave it a new replica id. No other replica
+   * can replace that voter, and its batches are still here.
+   */
+  async recoverOwn(): Promise<void> {
+    const { store, entries, wasShed } = this.#options
+    const topics = store.topics().filter((topic) => isLogTopic(topic) && entries.ofTopic(topic) && !wasShed(topic))
+    const recover = (topic: TopicName) => this.#recoverIfOwn(topic).catch(expecting('NoLog'))
+    for (let from = 0; from < topics.length; from += atOnce)
+      await Promise.all(topics.slice(from, from + atOnce).map(recover))
+  }
+
+  async #recoverIfOwn(topic: TopicName): Promise<void> {
+    const { me, open, isThere, members, entries, clock, waits } = this.#options
+    const partition = await open(topic)
+    const isOrphaned = ({ electors } = partition) =>
+      entries.ofTopic(topic) !== undefined &&
+      electors.length > 0 &&
+      electors.every((voter) => peerOf(voter) === me && !isThere(voter))
+    // If our segments were damaged too, an absent member may know of later voters.
+    const areAllHere = () => members.entries.peers().every((peer) => members.cardOf(peer) !== undefined)
+    while (isOrphaned()) {
+      if (areAllHere() && (await this.#fetchAll(partition)) && areAllHere() && isOrphaned()) {
+        await partition.recover()
+        await waits.until(() => !isOrphaned(), limits.confirmTimeoutMs)
+      }
+      await clock.tasks.sleep(limits.logTickMs)
+    }
+  }
+
   async #recoverHere(topic: TopicName, isDryRun: boolean): Promise<Outcome> {
     const { open, isThere, friends, waits } = this.#options
     const partition = await open(topic)
-    await this.#fetchAll(partition)
+    const late = { failure: 'other replicas did not send their records in time' }
+    if (!(await this.#fetchAll(partition))) return late
     const missing = () => partition.electors.filter((voter) => !isThere(voter))
     const hasMajority = () => isMajority(partition.electors, isThere)
     const isWorking = () => missing().length === 0 || (partition.leader !== undefined && hasMajority())
@@ -101,7 +134,7 @@ export class Recovery {
     // unnecessary.
     await waits.until(isWorking, limits.logKnownMs)
     if (hasMajority()) await waits.until(isWorking, 2 * limits.logLeaseMs)
-    await this.#fetchAll(partition)
+    if (!(await this.#fetchAll(partition))) return late
     if (isWorking()) return {}
     const { chain } = partition.stored
     const stuck = { end: chain.endOf(chain.held), missing: missing().map(peerOf) }
@@ -111,8 +144,8 @@ export class Recovery {
     return { failure: 'the first batch of the new term could not be written to disk' }
   }
 
-  /** Fetches the batches of all surviving replicas, so that the local replica is the most complete one. */
-  async #fetchAll(partition: Partition): Promise<void> {
+  /** Fetches the batches of all surviving replicas. Resolves with false if they do not arrive in time. */
+  async #fetchAll(partition: Partition): Promise<boolean> {
     const { presence, members, friends, sync, waits } = this.#options
     const { topic } = partition
     const isLinked = (peer: PeerId) => {
@@ -122,9 +155,10 @@ export class Recovery {
     await waits.until(() => presence.carriersOf(topic).every(isLinked), limits.dialTimeoutMs)
     const isFetched = await sync.settled(topic, limits.logRecoverMs, 'level')
     await partition.refresh()
-    if (!isFetched) throw new Error('other replicas did not send their records in time')
+    if (!isFetched) return false
     // The other replicas may have replaced the oldest part of the log with a snapshot. If we need that snapshot, wait
     // for it to arrive.
     await waits.until(() => !partition.stored.lacksRemoved, limits.confirmTimeoutMs)
+    return true
   }
 }

@@ -202,7 +202,6 @@ export class Replicas {
     const entry = known ?? this.#logs.entries.ofTopic(topic)
     if (entry === undefined || partitionOf(topic) >= entry.partitions)
       throw new GrapevineError('NoLog', 'the log was deleted', { log: topic })
-    if (entry.queue) await store.raiseFormat()
     if (this.#shed.has(topic)) {
       await this.#shed.get(topic)
       await saveShed(store.state, topic, false)
@@ -230,6 +229,7 @@ export class Replicas {
       retention: () => {
         const settings = this.#logs.backlogs.settingsOf(entry)
         const { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs } = settings
+        if (this.#options.damage.lacksSettings) return { rule: { compact }, now: this.#ageNow() }
         const rule = { maxAgeMs, maxBytes, maxRecords, compact, expiresKeys, compactAfterMs, compactWithinMs }
         return { rule: { ...rule, ...paceOf(settings) }, now: this.#ageNow() }
       },

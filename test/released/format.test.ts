@@ -1,4 +1,4 @@
-/** A release would lose the records that only the journal has synced, so it must refuse a folder with a journal. */
+/** A release would misread the checksums of the state database, so it must refuse a directory of this release. */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
@@ -24,20 +24,21 @@ function run(checkout: string, data: string, ...steps: string[]): string {
   return stdout.trim() || stderr
 }
 
-for (const commit of ['a641435', '98695bed', '56184942'] as const) {
+for (const commit of ['a641435', '98695bed', '56184942', 'e58665c8'] as const) {
   const release = releasedCheckout(commit)
   if ('missing' in release) {
-    test.skip(`${commit} and the journal`, release.missing)
+    test.skip(`${commit} and the format`, release.missing)
     continue
   }
   test(
-    `${commit} refuses the folder of a killed peer with a journal, and opens it after an orderly stop`,
+    `${commit} refuses its directory after an upgrade, and leaves it whole`,
     ({ dir }) => {
       const data = dir()
+      assert.is(run(release.path, data, publish, count), '200')
       run(root, data, publish, "process.kill(process.pid, 'SIGKILL')")
       assert.match(run(release.path, data, count), 'FolderTooNew')
-      assert.is(run(root, data, publish, count), '400')
-      assert.is(run(release.path, data, count), '400')
+      assert.is(run(root, data, publish, count), '600')
+      assert.match(run(release.path, data, count), 'FolderTooNew')
     },
     { deadlineMs: 120_000 },
   )
