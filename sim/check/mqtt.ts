@@ -9,6 +9,7 @@ import { hits } from '../history.ts'
 import { calmAfterMs } from '../workload/gateway/machine.ts'
 import { calmFrom } from '../workload/kafka/client.ts'
 import type { MqttClientNotes, MqttMessage } from '../workload/mqtt/history.ts'
+import { keepsSessions } from '../workload/mqtt/subscriber.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { type Confirmation, copiesCoverage, earlyConfirmations, excuseOfLoss } from './durability.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
@@ -95,6 +96,8 @@ export class Mqtt implements Judge {
    */
   #wasSplit(from: number, to: number): boolean {
     const { faults, peerNotes } = this.#evidence.history
+    const hasLosses = peerNotes.some((note) => note.at <= to && hits(note, '$sessions.'))
+    if (from >= startMs && keepsSessions(this.#evidence.plan) && !hasLosses) return false
     const since = from - calmAfterMs
     const active = faults.filter(({ at, endedAt = Number.POSITIVE_INFINITY }) => at <= to && endedAt >= since)
     if (from < startMs || active.some(({ event }) => ['links', 'process', 'disk'].includes(flagsOf(event).disturbs)))

@@ -4,16 +4,23 @@
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import type { PeerId } from '../../base/types.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { LogFollower } from './follower.ts'
+
+interface Round {
+  readonly isComplete: boolean
+  /** The friends whose records this peer has now. */
+  readonly fetched: readonly PeerId[]
+}
 
 export class ReadBarrier {
   readonly #sync: Sync
   readonly #follower: LogFollower
   #last: Promise<unknown> = Promise.resolve()
   /** The queued round, which has not started yet. */
-  #next: Promise<boolean> | undefined
+  #next: Promise<Round> | undefined
 
   constructor(sync: Sync, follower: LogFollower) {
     this.#sync = sync
@@ -21,7 +28,19 @@ export class ReadBarrier {
   }
 
   /** Resolves with false if a friend did not answer or deliver in time, or if the log is damaged. */
-  pass(): Promise<boolean> {
+  async pass(): Promise<boolean> {
+    return (await this.#join()).isComplete
+  }
+
+  /** Like `pass`, but rejects with `ReadTimeout` unless `isEnough` accepts the friends whose records have arrived. */
+  async require(isEnough: (friends: readonly PeerId[]) => boolean): Promise<void> {
+    if (isEnough((await this.#join()).fetched)) return
+    const { topic } = this.#follower.log
+    const sentence = `too few peers have sent their records of ${topic}: try again, or use another peer`
+    throw new GrapevineError('ReadTimeout', sentence, { topic, waitingFor: [] })
+  }
+
+  #join(): Promise<Round> {
     this.#next ??= this.#last.then(() => {
       this.#next = undefined
       return this.#round()
@@ -35,9 +54,10 @@ export class ReadBarrier {
     if (this.#follower.isBlocked) throw damagedError(this.#follower.log)
   }
 
-  async #round(): Promise<boolean> {
+  async #round(): Promise<Round> {
     const { log } = this.#follower
     const isHeard = await this.#sync.settled(log.topic, limits.subjectAskMs, 'heard')
+    const answered = this.#sync.answered(log.topic)
     const targets = [...this.#sync.targets(log.topic)]
     const isFetched = () => targets.every(([feed, last]) => (log.feeds.get(feed)?.last ?? 0) >= last)
     // Stop waiting for batches that no friend offers any more, because they were removed or their peer has died.
@@ -48,7 +68,8 @@ export class ReadBarrier {
       await this.#sync.until(() => !this.#follower.isBlocked, limits.subjectAskMs)
       await this.#follower.caughtUp()
     }
-    return isHeard && isOver() && log.isWhole && !this.#follower.isBlocked
+    const isComplete = isHeard && isOver() && log.isWhole && !this.#follower.isBlocked
+    return { isComplete, fetched: isOver() ? answered : [] }
   }
 }
 

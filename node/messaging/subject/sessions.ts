@@ -152,7 +152,7 @@ export class Sessions {
       ? undefined
       : await this.parts.race.enter(`session/${this.#spaceId}/${key}`, () => false)
     try {
-      await this.table.barrier.pass()
+      await this.table.barrier.require((friends) => this.#hasAskedEnough(friends))
       this.table.barrier.requireReadable()
       const stored = this.table.get(key)?.session
       if (stored !== undefined) options.check?.(stored)
@@ -162,6 +162,13 @@ export class Sessions {
     } finally {
       leave?.()
     }
+  }
+
+  /** A saved session is on two disks. With `production`, a claim must have read two disks, or it could undo a change. */
+  #hasAskedEnough(friends: readonly PeerId[]): boolean {
+    const { view, members, me } = this.parts
+    if (!view.isStrict) return true
+    return [me, ...friends].filter((peer) => members.disks.has(peer)).length >= Math.min(2, members.expectedDisks)
   }
 
   /** Asks the current owner for the id. An owner that does not answer in time loses it. */

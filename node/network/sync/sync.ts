@@ -236,6 +236,11 @@ export class Sync {
     return done()
   }
 
+  /** Returns the friends that have answered the latest call of `settled`. */
+  answered(topic: TopicName): PeerId[] {
+    return this.friends().filter((peer) => this.#friends.get(peer)?.comparison.hasAnswered(topic))
+  }
+
   /** Returns the connected peers that have not yet reported what they hold of the topic. */
   unanswered(topic: TopicName): PeerId[] {
     const { host } = this.#options

@@ -95,7 +95,9 @@ export class MetadataService {
   #nextRule(): Rule {
     const settled = this.#history.rules.slice(-recentRules).filter(({ changes }) => changes.at(-1)?.confirmedAt)
     if (this.#isStrict && settled.length > 0 && this.#random.chance(0.7)) return this.#random.pick(settled)
-    return this.#newRule(this.#random.pick(this.#isStrict ? kinds : kinds.slice(0, -1)))
+    // A user would end the anonymous logins of other workloads.
+    const hasUsers = this.#isStrict && this.#plan.workload.kinds.length === 1
+    return this.#newRule(this.#random.pick(hasUsers ? kinds : kinds.slice(0, -1)))
   }
 
   #newRule(kind: RuleKind): Rule {

@@ -1,9 +1,16 @@
 /** Receives all messages. Like a real client, it passes a QoS 2 message on only if its packet id is not pending. */
 import type { IPublishPacket, Packet } from 'mqtt-packet'
+import type { Plan } from '../../plan.ts'
+import { isServer } from '../../shape.ts'
 import { Client } from './client.ts'
 
 /** A subscription counts as known to all peers if no fault was active for this long after it. */
 const spreadMs = 1_000
+
+/** Whether a session is current on every peer, because any two disks of the cluster include one of its copies. */
+export function keepsSessions({ workload, peers }: Plan): boolean {
+  return workload.metadata?.production === true && peers.filter(isServer).length === 3
+}
 
 export class Subscriber extends Client {
   readonly #pending = new Set<number>()
@@ -43,7 +50,9 @@ export class Subscriber extends Client {
   /** A peer that was cut off when the client subscribed may have the session without its subscription. */
   #isSubscriptionSafe(): boolean {
     const { subscribedAt } = this.notes
-    if (subscribedAt === undefined || this.now < subscribedAt + spreadMs) return false
+    if (subscribedAt === undefined) return false
+    if (keepsSessions(this.site.plan)) return true
+    if (this.now < subscribedAt + spreadMs) return false
     const { faults } = this.site.history
     return (
       this.isCalm ||
