@@ -12,6 +12,8 @@ export interface Delivery extends Settleable {
   readonly headers: Headers
   /** The number of times that the message has been delivered, including this delivery. */
   readonly attempt: number
+  /** If true, the message must be marked as redelivered even in its first attempt, because it has lost its place. */
+  readonly isOvertaken?: boolean
   /**
    * The methods that acknowledge or return the message. Keep this object instead of the whole delivery, because it does
    * not keep the body of a durable queue's message in memory.

@@ -124,6 +124,8 @@ export const queueLimits = {
   queuePollMs: 20 * second,
   /** How long a message may take from the leader to the application. A later message is returned unseen (guess). */
   queueFreshMs: 2 * second,
+  /** How long a peer waits for the holder of a classic queue's message to judge a receipt. It then judges by itself. */
+  queueHolderMs: 5 * second,
   /** The pages of loans in one batch, at up to 100 KB each. */
   queuePagesPerWriteMax: 64,
   /** How many unused selectors keep their matches for `queueIdleMs`. */

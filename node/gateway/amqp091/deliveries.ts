@@ -113,7 +113,7 @@ export class Deliveries {
       consumer.lastDelivery = properties.length <= limits.amqpCachedBytesMax ? last : undefined
     }
     if (consumer.noAck) consumer.source.flow.add('autoPushed')
-    this.#outbox.delivery(last.template, this.#hold(record, consumer, consumer), attempt > 1, value)
+    this.#outbox.delivery(last.template, this.#hold(record, consumer, consumer), isRedelivered(record), value)
   }
 
   /** Sends the reply to `basic.get`. */
@@ -125,7 +125,7 @@ export class Deliveries {
     source.flow.add(noAck ? 'autoPolled' : 'polled')
     this.#outbox.method(this.#channel, 'basic.get-ok', {
       deliveryTag: this.#hold(record, undefined, { source, noAck }),
-      redelivered: attempt > 1,
+      redelivered: isRedelivered(record),
       exchange: this.#scope.exchanges.nameOf(exchange ?? ''),
       routingKey,
       messageCount,
@@ -212,4 +212,8 @@ export class Deliveries {
   settled(): Promise<void> | undefined {
     return this.unsettled.settling.done()
   }
+}
+
+function isRedelivered({ attempt, isOvertaken }: Delivery): boolean {
+  return attempt > 1 || isOvertaken === true
 }

@@ -20,6 +20,7 @@ export interface HoldingsParts {
 /** A record of a queue. It has a `settlement` unless it comes from a browser. */
 export interface Offered extends Received {
   readonly attempt?: number
+  readonly isOvertaken?: boolean
   readonly settlement?: Settleable
 }
 

@@ -89,7 +89,7 @@ export class Subscription implements JmsSubscription {
       message,
       destination,
       originalDestination,
-      attempt: holdings.parts.redeliveries.attemptOf(record, attempt),
+      attempt: holdings.parts.redeliveries.attemptOf(record, record.isOvertaken ? 2 : attempt),
       isFirstOfGroup: destination.kind === 'queue' && this.#startsGroup(destination.name, message),
       held: holdings.hold(record, this.#onSettled),
     })

@@ -15,11 +15,12 @@ import { operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { checkTexts } from '../../base/validate.ts'
 import { recordSize } from '../../base/wire/body.ts'
-import { commitsTopic } from '../../base/wire/topic.ts'
+import { commitsTopic, isLogFeed } from '../../base/wire/topic.ts'
 import type { Joining } from '../../cluster/members/joining.ts'
 import { Effects, type EffectsOptions } from './effects.ts'
 import { Finisher, type FinisherOptions } from './finisher.ts'
 import {
+  type Commit,
   type CommitId,
   type Finished,
   finishedRecordOf,
@@ -48,6 +49,8 @@ export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'e
   joining: Pick<Joining, 'refusal'>
   /** Whether a message for this queue counts as confirmed only on two disks. */
   needsCopy(queue: TopicName): boolean
+  /** Whether all members know reservations. An earlier release would finish a commit that a leader has refused. */
+  mayReserve(): boolean
 }
 
 export class Commits {
@@ -107,17 +110,18 @@ export class Commits {
       checkTexts(write)
       recordSize(write)
     }
-    if (!acks.every((each) => each.isHeld())) {
-      const sentence = 'a message of the transaction has timed out or was redelivered: receive it again, and retry'
-      throw new GrapevineError('TransactionAborted', sentence, { id: '' })
-    }
-    const receipts = acks.flatMap(({ receipt }) => receipt ?? [])
-    const direct = this.#applyDirectly(writes, acks, receipts)
-    await (direct ?? this.#applyThroughJournal(writes, acks, receipts)).catch((cause) => {
+    if (!acks.every((each) => each.isHeld())) throw aborted()
+    const isReserved = ({ receipt }: CommitAck) =>
+      receipt !== undefined && isLogFeed(receipt.receipt.slice(0, 32)) && this.#options.mayReserve()
+    const own = acks.filter((each) => !isReserved(each))
+    const commit = { writes, acks: receiptsOf(own), reserved: receiptsOf(acks.filter(isReserved)) }
+    const applying = this.#applyDirectly(commit, own) ?? this.#applyThroughJournal(commit, own)
+    const hasHappened = await applying.catch((cause) => {
       const why = joining.refusal === undefined ? '' : ` (${joining.refusal.message})`
       const sentence = `the commit was not confirmed${why}: either all or none of the transaction takes effect`
       throw new GrapevineError('CommitUnknown', sentence, { id: '' }, cause)
     })
+    if (!hasHappened) throw aborted()
   }
 
   async close(): Promise<void> {
@@ -127,51 +131,56 @@ export class Commits {
   }
 
   /** Returns undefined unless the commit is atomic by itself, because it needs only one batch or control message. */
-  #applyDirectly(
-    writes: readonly Write[],
-    acks: readonly CommitAck[],
-    receipts: QueueReceipt[],
-  ): Promise<unknown> | undefined {
-    const ackAll = () => Promise.all(acks.map((each) => each.ack()))
-    const [write] = writes
+  #applyDirectly({ writes, acks, reserved }: Commit, own: readonly CommitAck[]): Promise<boolean> | undefined {
+    const ackAll = () => Promise.all(own.map((each) => each.ack())).then(() => true)
+    const [[write], receipts] = [writes, [...acks, ...reserved]]
     if (write === undefined) {
-      const isOneMessage =
-        receipts.length <= limits.groupWorkMax && new Set(receipts.map(({ queue }) => queue)).size <= 1
-      return isOneMessage ? ackAll() : undefined
+      if (receipts.length > limits.groupWorkMax || new Set(receipts.map(({ queue }) => queue)).size > 1)
+        return undefined
+      if (reserved.length === 0) return ackAll()
+      return this.#effects.step(this.#nextId(), 'ack', reserved).then((isAcked) => isAcked && ackAll())
     }
     if (receipts.length > 0 || writes.some(({ topic }) => topic !== write.topic)) return undefined
     return this.#effects.topic(write.topic).publishTogether(writes)?.then(ackAll)
   }
 
-  async #applyThroughJournal(
-    writes: readonly Write[],
-    acks: readonly CommitAck[],
-    receipts: QueueReceipt[],
-  ): Promise<void> {
-    this.#run ??= Buffer.from(this.#options.random.bytes(8)).toString('hex')
-    const id = { run: this.#run, number: this.#count++ }
+  /** `own` are the messages that need no reservation. Resolves with false if a leader has refused the others. */
+  async #applyThroughJournal(commit: Commit, own: readonly CommitAck[]): Promise<boolean> {
+    const { writes, acks, reserved } = commit
+    const [id, effects] = [this.#nextId(), this.#effects]
     this.#applying.add(id.number)
     try {
       try {
-        const queues = [...writes.map(({ topic }) => topic), ...receipts.map(({ queue }) => queue)]
+        const queues = [...writes.map(({ topic }) => topic), ...[...acks, ...reserved].map(({ queue }) => queue)]
         // Until the commit is applied, only the journal has its messages.
         const wait = queues.some((queue) => this.#options.needsCopy(queue))
           ? { confirm: this.#options.isMemory ? 2 : 1 }
           : {}
-        await this.#effects.topic(commitsTopic).publishMany(partsOf(id, { writes, acks: receipts }), wait)
+        await effects.topic(commitsTopic).publishMany(partsOf(id, commit), wait)
       } catch (error) {
-        // A commit that reached our own disk will be finished, so its messages must not be redelivered.
-        if (await this.#isStored(id)) await Promise.allSettled(acks.map(async (each) => each.ack()))
+        // A commit that reached our own disk and needs no leader will be finished, so its messages must not return.
+        if (reserved.length === 0 && (await this.#isStored(id)))
+          await Promise.allSettled(own.map(async (each) => each.ack()))
         throw error
       } finally {
         this.onStored()
       }
+      if (!(await effects.reserve(id, reserved))) {
+        this.#onFinished(id)
+        return false
+      }
       // The commit has happened. If applying it fails, the finisher tries again.
-      const applying = [this.#effects.write(withDedupIds(id, writes)), ...acks.map(async (each) => each.ack())]
-      if ((await Promise.allSettled(applying)).every(({ status }) => status === 'fulfilled')) this.#onFinished(id)
+      const applying = [effects.write(withDedupIds(id, writes)), ...own.map(async (each) => each.ack())]
+      if ((await isDone(applying)) && (await isDone([effects.acknowledge(reserved)]))) this.#onFinished(id)
+      return true
     } finally {
       this.#applying.delete(id.number)
     }
+  }
+
+  #nextId(): CommitId {
+    this.#run ??= Buffer.from(this.#options.random.bytes(8)).toString('hex')
+    return { run: this.#run, number: this.#count++ }
   }
 
   async #isStored(id: CommitId): Promise<boolean> {
@@ -200,4 +209,17 @@ export class Commits {
     if (finished.size === 0) return
     await this.#effects.topic(commitsTopic).publishMany([finishedRecordOf(finished)], { confirm: 0 })
   }
+}
+
+function receiptsOf(acks: readonly CommitAck[]): QueueReceipt[] {
+  return acks.flatMap(({ receipt }) => receipt ?? [])
+}
+
+async function isDone(steps: readonly Promise<unknown>[]): Promise<boolean> {
+  return (await Promise.allSettled(steps)).every(({ status }) => status === 'fulfilled')
+}
+
+function aborted(): GrapevineError<'TransactionAborted'> {
+  const sentence = 'a message of the transaction has timed out or was redelivered: receive it again, and retry'
+  return new GrapevineError('TransactionAborted', sentence, { id: '' })
 }

@@ -3,17 +3,17 @@ import { sendHeaders } from '../../base/message/headers.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
-import type { QueueBackend } from '../queue/backend.ts'
+import type { CommitStep, LogBackend } from '../queue/backend.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { PublicTopic } from '../topic/topic.ts'
 import type { Topics } from '../topic/topics.ts'
-import type { QueueReceipt, Write } from './format.ts'
+import { type CommitId, type QueueReceipt, textOf, type Write } from './format.ts'
 
 export interface EffectsOptions {
   topics: Topics
   registry: Pick<TopicRegistry, 'deletedAt'>
   /** Returns the object that settles the queue's receipts, or undefined if the queue no longer exists. */
-  openQueue(name: TopicName): Promise<Pick<QueueBackend, 'finish'> | undefined>
+  openQueue(name: TopicName): Promise<(Pick<LogBackend, 'finish'> & Partial<Pick<LogBackend, 'commit'>>) | undefined>
   isOnLog(name: TopicName): boolean
 }
 
@@ -43,6 +43,29 @@ export class Effects {
       await Promise.all(running.splice(0))
     }
     await Promise.all(running)
+  }
+
+  /**
+   * Asks the leaders to reserve the messages, and resolves with whether the commit must be applied. Any number of peers
+   * may do this at any time, because a refusal is final, and all peers reserve and acknowledge the queues in one order.
+   */
+  async reserve(id: CommitId, reserved: readonly QueueReceipt[]): Promise<boolean> {
+    const queues = [...Map.groupBy(reserved, ({ queue }) => queue).values()]
+    for (const [at, some] of queues.entries()) {
+      if (await this.step(id, 'reserve', some)) continue
+      // If the first queue refuses, either nothing was ever reserved, or only the last acknowledgements are missing.
+      if (at === 0) for (const each of queues) await this.step(id, 'finish', each)
+      else for (const each of queues.slice(0, at).reverse()) await this.step(id, 'release', each)
+      return false
+    }
+    return true
+  }
+
+  /** The receipts must be of one queue on a log. Resolves with false if its leader refuses the step. */
+  async step(id: CommitId, step: CommitStep, some: readonly QueueReceipt[]): Promise<boolean> {
+    const queue = some[0] && (await this.#options.openQueue(some[0].queue))
+    const receipts = some.map(({ receipt }) => receipt)
+    return queue?.commit?.(textOf(id), step, receipts) ?? true
   }
 
   /** Acknowledges the messages, even if they have been requeued or redelivered in the meantime. */

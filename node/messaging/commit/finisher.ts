@@ -115,7 +115,10 @@ export class Finisher {
 
   async #acknowledge(commits: readonly OpenCommit[]): Promise<void> {
     const acknowledge = async (commit: OpenCommit) => {
-      await this.#options.effects.acknowledge((await this.journal.load(commit))?.acks ?? [])
+      const { effects, onFinished } = this.#options
+      const { acks = [], reserved = [] } = (await this.journal.load(commit)) ?? {}
+      if (!(await effects.reserve(commit.id, reserved))) return onFinished(commit.id)
+      await effects.acknowledge(acks)
       commit.isAcked = true
     }
     const onFailed = this.#options.clock.tasks.reporting('acknowledge for a commit', settleErrors)
@@ -135,9 +138,11 @@ export class Finisher {
     const open = new Set(this.journal.open.values())
     const left = commits.filter((commit) => open.has(commit))
     const finish = async (commit: OpenCommit) => {
-      const { writes = [], acks = [] } = (await this.journal.load(commit)) ?? {}
+      const { writes = [], acks = [], reserved = [] } = (await this.journal.load(commit)) ?? {}
+      if (!(await effects.reserve(commit.id, reserved))) return onFinished(commit.id)
       await effects.write(await effects.missing(withDedupIds(commit.id, writes), commit.time))
       if (!commit.isAcked) await effects.acknowledge(acks)
+      await effects.acknowledge(reserved)
       onFinished(commit.id)
     }
     // One commit that cannot be finished must not hold up the others.

@@ -24,6 +24,8 @@ export interface QueueReceipt {
 export interface Commit {
   readonly writes: readonly Write[]
   readonly acks: readonly QueueReceipt[]
+  /** The receipts of queues on logs. The commit happens only if their leaders reserve all of these messages for it. */
+  readonly reserved: readonly QueueReceipt[]
 }
 
 /** `run` is random for each start of a peer, and `number` counts the commits of that run from 0. */
@@ -44,10 +46,12 @@ const count = z.int().min(0)
 const topic = z.custom<TopicName>((name) => typeof name === 'string' && isTopicName(name))
 /** zod's own record type would lose a header named `__proto__`. */
 const headers = z.custom<Headers>((given) => Object.values(given ?? [0]).every((each) => typeof each === 'string'))
+const receipts = z.array(z.tuple([topic, z.string()]))
 const contents = z.object({
   /** [topic, key, headers, start of the value, length of the value] */
   writes: z.array(z.tuple([topic, z.string().nullable(), headers, count, count])),
-  acks: z.array(z.tuple([topic, z.string()])),
+  acks: receipts,
+  reserved: receipts.default([]),
 })
 const finished = z.array(z.tuple([z.string().max(32), count, z.array(z.tuple([count, count]))]))
 /** `RUN.NUMBER PART/PARTS`. Joined, the parts are one line of JSON (`contents`), followed by the values. */
@@ -66,7 +70,7 @@ export function withDedupIds(id: CommitId, writes: readonly Write[]): Write[] {
 }
 
 /** Splits a commit into journal records. A value that goes to several topics is stored once. */
-export function partsOf(id: CommitId, { writes, acks }: Commit): Outgoing<Uint8Array>[] {
+export function partsOf(id: CommitId, { writes, acks, reserved }: Commit): Outgoing<Uint8Array>[] {
   const starts = new Map<Uint8Array, number>()
   let end = 0
   const table = writes.map(({ topic, key, headers, value }) => {
@@ -76,7 +80,9 @@ export function partsOf(id: CommitId, { writes, acks }: Commit): Outgoing<Uint8A
     }
     return [topic, key ?? null, headers, starts.get(value), value.length]
   })
-  const json = JSON.stringify({ writes: table, acks: acks.map(({ queue, receipt }) => [queue, receipt]) })
+  const pairOf = ({ queue, receipt }: QueueReceipt) => [queue, receipt]
+  const conditions = reserved.length > 0 && { reserved: reserved.map(pairOf) }
+  const json = JSON.stringify({ writes: table, acks: acks.map(pairOf), ...conditions })
   const bytes = Buffer.concat([Buffer.from(`${json}\n`), ...starts.keys()])
   const parts = Math.ceil(bytes.length / limits.commitPartBytes)
   return Array.from({ length: parts }, (_, part) => ({
@@ -102,6 +108,7 @@ export function commitOf(parts: readonly Uint8Array[]): Commit | undefined {
         return { topic, key: key ?? undefined, headers, value: bytes.subarray(start + from, start + from + length) }
       }),
       acks: parsed.acks.map(([queue, receipt]) => ({ queue, receipt })),
+      reserved: parsed.reserved.map(([queue, receipt]) => ({ queue, receipt })),
     }
   )
 }

@@ -9,7 +9,7 @@ import { diskErrors } from '../../base/tasks.ts'
 import type { BlockReplica } from '../log/access/block-reads.ts'
 import type { LogContext } from '../log/context.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from '../log-progress/members.ts'
-import type { OffsetRange } from '../log-progress/offset-set.ts'
+import { type OffsetRange, OffsetSet } from '../log-progress/offset-set.ts'
 import type { ProgressStore } from '../log-progress/progress-store.ts'
 import { refuse } from '../log-progress/refusal.ts'
 import { partNameOf } from '../topic/traffic.ts'
@@ -96,6 +96,7 @@ export class Lender {
     for (const range of request.held.offsets)
       for (const done of this.store.progress.doneIn(range)) seat.held.take(...done)
     this.#supply.exclude(seat.held.offsets.ranges())
+    this.#supply.excludeDelayed(seat.held.offsets)
     roster.add(seat)
     this.#onRosterChanged(!isListed)
     return seat
@@ -286,7 +287,7 @@ export class Lender {
   }
 
   #takeBack(seat: Seat, { ranges, delayMs, isFailure }: Return): void {
-    const taken = ranges.flatMap(([from, to]) => seat.held.take(from, to))
+    const taken = this.#freeIn(ranges.flatMap(([from, to]) => seat.held.take(from, to)))
     for (const [from, to] of taken) {
       this.#counts.returned += to - from
       if (isFailure) this.store.progress.addTries(from, to, limits.logTriesMax)
@@ -298,7 +299,19 @@ export class Lender {
 
   #takeBackAll(seat: Seat): void {
     seat.dropUnsent({ isRefunded: true })
-    this.#supply?.putBack(seat.held.take())
+    this.#supply?.putBack(this.#freeIn(seat.held.take()))
+  }
+
+  /**
+   * Omits the records that a consumer or a transaction has. A consumer reports a return that it has no answer for as
+   * still held, although the previous leader may have taken the record back and lent it to another consumer.
+   */
+  #freeIn(ranges: readonly OffsetRange[]): OffsetRange[] {
+    const free = new OffsetSet(ranges)
+    for (const { held } of this.roster.seats)
+      for (const range of ranges) for (const [from, to] of held.offsets.ranges(...range)) free.remove(from, to)
+    for (const pending of this.store.shared.pending) for (const [from, to] of pending.ranges) free.remove(from, to)
+    return free.ranges()
   }
 
   #onRosterChanged(isListChanged: boolean): void {

@@ -74,6 +74,11 @@ export class Supply {
     for (const [from, to] of ranges) this.#unread.remove(from, to)
   }
 
+  /** Removes the delays of records that a consumer already has. This takes time for each delay. */
+  excludeDelayed(held: OffsetSet): void {
+    if (held.size > 0) this.#delays.narrow((range) => held.gaps(...range))
+  }
+
   putBack(ranges: readonly OffsetRange[], delayMs = 0): void {
     if (delayMs > 0) for (const range of ranges) this.#delays.add(this.#options.clock.now() + delayMs, range)
     if (delayMs > 0 || ranges.length === 0) return

@@ -107,7 +107,15 @@ export interface LogCounts extends Counts, Pick<QueueSummary, 'members'> {
   isMigrating: boolean
 }
 
+/**
+ * The steps of an atomic commit on a queue's leader. `reserve` and `ack` apply to all of their deliveries, or to none if
+ * one has ended. `finish` and `release` end the commit's reservations: they acknowledge or requeue the messages.
+ */
+export type CommitStep = 'reserve' | 'ack' | 'finish' | 'release'
+
 export interface LogBackend extends QueueBackend {
+  /** Resolves with false if `reserve` or `ack` was refused. */
+  commit(id: string, step: CommitStep, receipts: readonly string[]): Promise<boolean>
   readonly writer: RecordWriter
   readonly feed: FeedId
   /** `since` is the time at which the queue got its log. */

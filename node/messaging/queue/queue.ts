@@ -39,7 +39,7 @@ import { type DeliveredRecord, parseReceipt, Settlement } from '../group/deliver
 import { queueGroup } from '../group/settings.ts'
 import type { Codec } from '../topic/codec.ts'
 import type { Flow } from '../topic/traffic.ts'
-import type { Browsing, LatestDelivery, LogBackend, QueueBackend, SentRecord } from './backend.ts'
+import type { Browsing, CommitStep, LatestDelivery, LogBackend, QueueBackend, SentRecord } from './backend.ts'
 import type { QueueCounts } from './classic/classic.ts'
 import { QueueConsumer } from './consumer.ts'
 import type { QueueSeat } from './consumers.ts'
@@ -260,6 +260,12 @@ export class PublicQueue<T> implements Queue<T> {
   /** Acknowledges a message for a commit, even if the message has been requeued or redelivered in the meantime. */
   finish(receipt: string): Promise<void> {
     return this.#issuerOf(receipt).finish(receipt)
+  }
+
+  /** Takes one step of a commit for receipts of the queue's log. The receipts of a deleted log hinder no commit. */
+  async commit(id: string, step: CommitStep, receipts: readonly string[]): Promise<boolean> {
+    if (receipts.some((receipt) => this.#mustLookUp(receipt))) await this.#parts.rules.catalog.refresh()
+    return this.#parts.findLog()?.commit(id, step, receipts) ?? true
   }
 
   /** A migration waits for the messages that the classic engine has delivered. */

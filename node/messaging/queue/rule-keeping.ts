@@ -29,6 +29,7 @@ import { queueGroup } from '../group/settings.ts'
 import { recordsOf } from '../topic/message.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import { Catalog } from './catalog.ts'
+import { HolderCalls } from './classic/holder-calls.ts'
 import { Consumers } from './consumers.ts'
 import { Duties } from './duties.ts'
 import { Intake, type IntakeOptions } from './intake.ts'
@@ -69,6 +70,7 @@ export class RuleKeeping {
   readonly catalog: Catalog
   readonly intake: Intake
   readonly usage: Usage
+  readonly holders: HolderCalls
   readonly consumers: Consumers
   readonly #duties: Duties
   readonly #reach: Reach
@@ -76,6 +78,7 @@ export class RuleKeeping {
 
   constructor(options: RuleKeepingOptions) {
     this.#options = options
+    this.holders = new HolderCalls(options)
     const { queues, groups, placement, steady } = options
     const rulesOf = (queue: TopicName) => catalog.rulesOf(queue)
     const isOnLog = (queue: TopicName) => queues.engines.logs.has(queue)

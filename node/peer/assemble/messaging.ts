@@ -240,6 +240,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     wallTime: () => clock.now(),
     isHere: (peer) => !members.isUnreachable(peer) && isHere(peer),
     isOnLog: (name) => logs.queues.has(name),
+    mayReserve: () => members.lacking('reservations').length === 0,
     needsCopy: (name) => (logs.queues.has(name) ? members.expectedDisks >= 3 : queues.engines.shouldMigrate(name)),
     openQueue: async (name) => {
       const { catalog } = queues.rules

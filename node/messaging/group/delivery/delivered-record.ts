@@ -147,6 +147,11 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     return this.#delivery.attempt
   }
 
+  /** Whether the record is late, although no application has seen it. Protocols with a flag for redeliveries set it. */
+  get isOvertaken(): boolean {
+    return 'isOvertaken' in this.#delivery && this.#delivery.isOvertaken === true
+  }
+
   get fencingToken(): number {
     return this.#delivery.term
   }

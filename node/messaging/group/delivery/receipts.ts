@@ -37,6 +37,13 @@ export interface ReceiptsOptions {
   copyToDeadLetters(delivery: DeliveryId): Promise<boolean>
 }
 
+export interface Latest {
+  readonly latest: DeliveryId
+  readonly isOver: boolean
+  /** The holder of the record's slot. */
+  readonly holder: PeerId | undefined
+}
+
 export class Receipts implements Settler<DeliveryId> {
   readonly #options: ReceiptsOptions
 
@@ -76,8 +83,8 @@ export class Receipts implements Settler<DeliveryId> {
    * Looks up the latest delivery of a record, which may be newer than `delivery`. Returns undefined if the record is
    * acknowledged. `isOver` is true if the latest delivery's visibility timeout is known to have expired.
    */
-  async latestOf(delivery: DeliveryId): Promise<{ latest: DeliveryId; isOver: boolean } | undefined> {
-    const { progress, catchUp, isInvisible } = this.#options
+  async latestOf(delivery: DeliveryId): Promise<Latest | undefined> {
+    const { progress, catchUp, isInvisible, holderOf } = this.#options
     const { feed, index } = delivery
     const slot = await this.#openSlotOf(delivery)
     if (slot === undefined) return undefined
@@ -86,7 +93,11 @@ export class Receipts implements Settler<DeliveryId> {
     if (isInvisible(slot, feed, index) === false) await catchUp()
     if (progress.isDone(slot, feed, index)) return undefined
     const attempt = Math.max(delivery.attempt, progress.attempts(slot, feed, index))
-    return { latest: { ...delivery, attempt }, isOver: isInvisible(slot, feed, index) === false }
+    return {
+      latest: { ...delivery, attempt },
+      isOver: isInvisible(slot, feed, index) === false,
+      holder: holderOf(slot),
+    }
   }
 
   async #wait(delivery: DeliveryId, ms: number, isRefused: boolean): Promise<void> {

@@ -36,7 +36,7 @@ export interface ClassicParts extends Pick<QueuesOptions, 'clock'> {
   name: TopicName
   open(): OpenQueue
   original: RedriveParts['original']
-  rules: Pick<RuleKeeping, 'usage'>
+  rules: Pick<RuleKeeping, 'usage' | 'holders'>
 }
 
 export class ClassicQueue implements QueueBackend {
@@ -105,9 +105,11 @@ export class ClassicQueue implements QueueBackend {
   }
 
   async latestDelivery(receipt: string): Promise<LatestDelivery | undefined> {
-    const { receipts } = this.#parts.member
+    const { member, rules, name } = this.#parts
+    const { receipts } = member
     const delivery = parseReceipt(receipt)
-    const found = delivery && (await receipts.latestOf(delivery))
+    const seen = delivery && (await receipts.latestOf(delivery))
+    const found = seen && (await rules.holders.confirm(name, delivery, seen))
     if (found === undefined) return undefined
     const { latest, isOver } = found
     return { isSame: latest.attempt === delivery?.attempt, isOver, settling: new Settlement(receipts, latest) }

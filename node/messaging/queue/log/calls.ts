@@ -1,6 +1,7 @@
 /** The calls from any peer to the leader of a queue's log. A call can arrive twice, and at two leaders. */
 import type { PeerId } from '../../../base/types.ts'
 import type { LeaderCall } from '../../log/contract.ts'
+import type { CommitStep } from '../backend.ts'
 
 /**
  * Names a consumer, or one call of `receive`: `PEER/RUN/NAME`. `RUN` is the start time of the peer's process. The name
@@ -28,7 +29,7 @@ export interface TakeRequest {
   readonly seat?: { readonly isExclusive: boolean; readonly room: number; readonly priority?: number | undefined }
 }
 
-/** Consecutive messages that have the same facts. The last three are 0 for messages that are only browsed. */
+/** Consecutive messages that have the same facts. `attempt`, `token` and `firstAt` are 0 for browsed messages. */
 export interface MessageRun {
   readonly offset: number
   count: number
@@ -37,14 +38,16 @@ export interface MessageRun {
   readonly attempt: number
   readonly token: number
   readonly firstAt: number
+  /** Whether later messages were delivered while an earlier loan of these messages was on its way back, unused. */
+  readonly isOvertaken: boolean
 }
 
 export const encodeRun = (run: MessageRun) =>
-  [run.offset, run.count, run.time, run.author, run.attempt, run.token, run.firstAt] as const
+  [run.offset, run.count, run.time, run.author, run.attempt, run.token, run.firstAt, Number(run.isOvertaken)] as const
 type WireRun = ReturnType<typeof encodeRun>
 
-export function decodeRun([offset, count, time, author, attempt, token, firstAt]: WireRun): MessageRun {
-  return { offset, count, time, author, attempt, token, firstAt }
+export function decodeRun([offset, count, time, author, attempt, token, firstAt, overtaken]: WireRun): MessageRun {
+  return { offset, count, time, author, attempt, token, firstAt, isOvertaken: overtaken === 1 }
 }
 
 export interface Messages {
@@ -86,7 +89,22 @@ export function decodeAct([verb, offset, count, token, ms, evenIfReturned]: Wire
 }
 export type Lost = 'settled' | 'expired'
 
+/** One step of an atomic commit, for all of its messages in this queue. */
+export interface CommitRequest {
+  readonly id: string
+  readonly step: CommitStep
+  readonly deliveries: readonly (readonly [offset: number, token: number])[]
+}
+
+export interface Settled {
+  readonly lost: readonly (readonly [act: number, offset: number, Lost])[]
+  /** Set if a delivery of the request's commit has ended. The request then has no effect. */
+  readonly isCommitLost?: boolean
+}
+
 export interface SettleRequest {
+  /** A leader of an earlier release ignores this field, and only applies the acts. */
+  readonly commit?: CommitRequest
   readonly acts: readonly WireAct[]
   /** The requests for messages that must stop waiting. */
   readonly hurried: readonly (readonly [Holder, number])[]
@@ -107,8 +125,7 @@ export interface Counted {
 }
 
 export const takeCall: LeaderCall<TakeRequest, Taken> = { name: 'queue-take' }
-export const settleCall: LeaderCall<SettleRequest, { lost: [act: number, offset: number, Lost][]; inFlight: number }> =
-  { name: 'queue-settle' }
+export const settleCall: LeaderCall<SettleRequest, Settled & { inFlight: number }> = { name: 'queue-settle' }
 export const countCall: LeaderCall<object, Counted> = { name: 'queue-count' }
 export const roomCall: LeaderCall<{ bytes: number; count: number }, { hasRoom: boolean }> = { name: 'queue-room' }
 export const latestCall: LeaderCall<

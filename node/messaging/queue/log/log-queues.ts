@@ -189,7 +189,7 @@ export class LogQueues implements LogEngine {
   #serveAll(): void {
     this.#serve(calls.takeCall, ({ dispatcher }, request, arrivedAt) => dispatcher.take(request, arrivedAt))
     this.#serve(calls.settleCall, async (leader, request) => ({
-      lost: await leader.settle(request),
+      ...(await leader.settle(request)),
       inFlight: leader.state.index.counts.lent,
     }))
     this.#serve(calls.countCall, (leader) => leader.count())
@@ -199,7 +199,9 @@ export class LogQueues implements LogEngine {
     this.#serve(calls.latestCall, async (leader, { offset }) => {
       const { index } = leader.state
       const note = leader.act(() => (index.standingOf(offset) === 'dying' ? undefined : index.noteOf(offset)))
-      return note ? { latest: { attempt: note.attempt, token: note.token, isOver: note.state !== 'lent' } } : {}
+      return note?.attempt
+        ? { latest: { attempt: note.attempt, token: note.token, isOver: note.state !== 'lent' } }
+        : {}
     })
     this.#serve(calls.browseCall, async (leader, { from, max }) => {
       const { index } = leader.state

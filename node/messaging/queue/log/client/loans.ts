@@ -15,6 +15,7 @@ import type { LogQueue } from './queue.ts'
 /** The `index` of a loan is the message's offset, and its `term` is the leader's token for the delivery. */
 export interface Loan extends DeliveryId {
   readonly firstAt: number
+  readonly isOvertaken: boolean
   /** The end of the visibility timeout, on the monotonic clock. */
   until: number
   isSettled: boolean
@@ -132,6 +133,14 @@ export class Loans implements RecordHandler<Loan> {
     if (lost === undefined) return
     if (loan !== undefined) this.#free(loan)
     throw leaseLost(queueGroup, delivery, lost, undefined)
+  }
+
+  /** Ends the loan of a message that a commit has acknowledged. */
+  onCommitted({ index, term }: DeliveryId): void {
+    const loan = this.#held.get(index)
+    if (loan?.term !== term) return
+    loan.isSettled = true
+    this.#free(loan)
   }
 
   /** Gives consumers their credit back for the messages whose visibility timeouts have ended. */

@@ -27,6 +27,7 @@ import { DeliveredMessage } from '../../../topic/message.ts'
 import { drainingError } from '../../../topic/subscriptions.ts'
 import type {
   Browsing,
+  CommitStep,
   LatestDelivery,
   LogBackend,
   LogCounts,
@@ -169,7 +170,28 @@ export class LogQueue implements LogBackend {
 
   async finish(receipt: string): Promise<void> {
     const delivery = this.#deliveryOf(receipt)
-    if (delivery !== undefined) await this.loans.settle(delivery, 'finish')
+    if (delivery === undefined) return
+    this.#onCommitted(delivery)
+    await this.loans.settle(delivery, 'finish')
+  }
+
+  async commit(id: string, step: CommitStep, receipts: readonly string[]): Promise<boolean> {
+    const known = receipts.flatMap((receipt) => this.#deliveryOf(receipt) ?? [])
+    const commit = { id, step, deliveries: known.map(({ index, term }) => [index, term] as const) }
+    const acts = (step === 'ack' ? commit.deliveries : []).map(([offset, token]) =>
+      calls.encodeAct({ verb: 'ack', offset, count: 1, token, ms: 0, evenIfReturned: false }),
+    )
+    let sends = 0
+    const request = () => ({ acts, hurried: [], left: [], isPatient: false, isRepeat: sends++ > 0, commit })
+    const { isCommitLost, inFlight } = await this.ask(calls.settleCall, request)
+    this.onInFlight(inFlight)
+    if (step === 'ack' && !isCommitLost) for (const delivery of known) this.#onCommitted(delivery)
+    return !isCommitLost
+  }
+
+  #onCommitted(delivery: DeliveryId): void {
+    this.loans.onCommitted(delivery)
+    this.logs.topics.traffic.of('queue', this.name).add('acked')
   }
 
   /** The leader answers a duplicate with the receipt of its original. */

@@ -14,6 +14,8 @@ class QueueRound extends Round {
   readonly hurried: [Holder, number][] = []
   readonly left: Holder[] = []
   readonly lost = new Map<string, Lost>()
+  /** Unlike `ended`, this waits through the times without a leader. */
+  readonly sent = Promise.withResolvers<void>()
   isPatient = true
   sends = 0
 }
@@ -52,9 +54,9 @@ export class Settler extends Rounds<QueueRound> {
     return round.ended
   }
 
-  /** Like `done`, for the messages that were given back. Later messages must not overtake them. */
+  /** Resolves when the messages that were given back are in place again. Later messages must not overtake them. */
   returned(): Promise<void> | undefined {
-    return this.#lastReturn?.ended
+    return this.#lastReturn?.sent.promise
   }
 
   #add(act: Act): QueueRound {
@@ -93,6 +95,7 @@ export class Settler extends Rounds<QueueRound> {
       }
       this.#acts -= round.acts.length
       if (this.#lastReturn === round) this.#lastReturn = undefined
+      round.sent.resolve()
       return
     }
   }

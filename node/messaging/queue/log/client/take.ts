@@ -90,9 +90,13 @@ export class Take {
   #open(taken: Taken): Lent[] {
     const { log } = this.#queue
     const [{ feed }, until] = [log, taken.asOf + taken.visibilityMs]
-    return Array.from(unpack(log, taken), ([batch, at, { attempt, token: term, firstAt }]) => {
+    return Array.from(unpack(log, taken), ([batch, at, { attempt, token: term, firstAt, isOvertaken }]) => {
       const index = batch.offset + at
-      return { batch, at, delivery: { feed, index, attempt, term, firstAt, until, isSettled: false, owner: undefined } }
+      return {
+        batch,
+        at,
+        delivery: { feed, index, attempt, term, firstAt, isOvertaken, until, isSettled: false, owner: undefined },
+      }
     })
   }
 }

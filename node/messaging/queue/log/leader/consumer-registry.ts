@@ -108,7 +108,8 @@ export class ConsumerRegistry {
       if (!this.#isGone(some[0] as Holder, absentSince)) continue
       for (const holder of some) {
         this.leave(holder)
-        if (!settings.keepInFlight) for (const offset of state.held.get(holder) ?? []) loans.takeBack(offset, 'lapsed')
+        for (const offset of (!settings.keepInFlight && state.held.get(holder)) || [])
+          if (!loans.isReserved(offset)) loans.takeBack(offset, 'lapsed')
       }
     }
     this.#absentSince = absentSince

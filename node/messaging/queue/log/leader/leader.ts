@@ -19,7 +19,15 @@ import { Progress, progressPrefix } from '../../../log-progress/progress.ts'
 import { refuse, sharingErrors } from '../../../log-progress/refusal.ts'
 import type { QueueHost } from '../../backend.ts'
 import type { Rules } from '../../rules.ts'
-import { type Counted, decodeAct, type Holder, type Lost, processOf, type SettleRequest } from '../calls.ts'
+import {
+  type Counted,
+  decodeAct,
+  type Holder,
+  type Lost,
+  processOf,
+  type Settled,
+  type SettleRequest,
+} from '../calls.ts'
 import type { QueueLog } from '../catalog.ts'
 import { ConsumerRegistry } from './consumer-registry.ts'
 import { DeadLetters } from './dead-letters.ts'
@@ -145,9 +153,12 @@ export class QueueLeader {
     this.state.store.save()
   }
 
-  async settle({ acts, hurried, left, isPatient, isRepeat }: SettleRequest): Promise<[number, number, Lost][]> {
+  async settle({ acts, hurried, left, isPatient, isRepeat, commit }: SettleRequest): Promise<Settled> {
     const lost: [number, number, Lost][] = []
-    this.act(() => {
+    const isCommitLost = this.act(() => {
+      // A leader that has been replaced must not answer from its outdated state, so every answer needs a commit.
+      if (acts.length + left.length > 0 || commit !== undefined) this.state.store.onChanged()
+      if (commit !== undefined && !this.loans.commit(commit, isRepeat)) return true
       for (const [at, act] of acts.map(decodeAct).entries()) {
         const { verb, offset: first, count } = act
         for (let offset = first; offset < first + count; offset++) {
@@ -159,12 +170,11 @@ export class QueueLeader {
       }
       for (const request of hurried) this.dispatcher.hurry(...request)
       for (const holder of left) this.consumers.leave(holder)
-      // A leader that has been replaced must not answer from its outdated state, so every answer needs a commit.
-      if (acts.length + left.length > 0) this.state.store.onChanged()
+      return false
     })
     if (isPatient) await sleep(this.logs.steady, patienceMs)
     await this.state.store.saved()
-    return lost
+    return { lost, ...(isCommitLost && { isCommitLost }) }
   }
 
   async count(): Promise<Counted> {
@@ -187,7 +197,8 @@ export class QueueLeader {
     const purge = () => {
       const before = state.index.size
       for (const offset of state.index.offsets())
-        if (!keepInFlight || state.index.standingOf(offset) !== 'lent') state.finish(offset)
+        if (keepInFlight ? state.index.standingOf(offset) !== 'lent' : !this.loans.isReserved(offset))
+          state.finish(offset)
       const done = { id, end: this.partition.end, removed: before - state.index.size }
       this.sends.ids.clear()
       state.learn({ purges: [...purges, done].slice(-purgesKept) })
@@ -226,6 +237,7 @@ export class QueueLeader {
       await logs.clock.tasks.sleep(limits.logVoteMs)
     this.assertCurrent()
     state.dropUnusedPages()
+    this.loans.onLoaded()
     this.#phase = 'open'
     this.tick()
     this.sends.release()

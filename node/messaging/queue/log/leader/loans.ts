@@ -5,7 +5,7 @@ import { isKept } from '../../../group/delivery/dead-letter.ts'
 import type { Indexed } from '../../../group/index/queue-index.ts'
 import { receivesMaxOf } from '../../../group/settings.ts'
 import { backoffMsOf } from '../../rules.ts'
-import type { Act, Holder, Lost } from '../calls.ts'
+import type { Act, CommitRequest, Holder, Lost } from '../calls.ts'
 import type { QueueLeader } from './leader.ts'
 import type { Note, QueueState } from './queue-state.ts'
 
@@ -15,6 +15,8 @@ export class Loans {
   readonly #leader: QueueLeader
   readonly #state: QueueState
   #last = undelivered
+  /** The offset after the last message that a consumer may have seen. */
+  #seenEnd = 0
 
   constructor(leader: QueueLeader) {
     this.#leader = leader
@@ -38,6 +40,14 @@ export class Loans {
     if (note !== undefined) this.#state.restore(offset, note)
   }
 
+  /** Call this when the index is complete. A finished message counts as seen. */
+  onLoaded(): void {
+    const { index } = this.#state
+    let end = this.#leader.committedEnd
+    while (index.standingOf(end - 1) !== undefined && !index.noteOf(end - 1)?.attempt) end--
+    this.#seenEnd = end
+  }
+
   /** Returns the note of a message that was delivered before it moved into the log. */
   noteOfMoved(attempts: number): Note | undefined {
     // The move may have cut the message's last delivery short, so one delivery always remains.
@@ -57,7 +67,9 @@ export class Loans {
     if (before.attempt >= receivesMaxOf(settings)) return void this.giveUp(offset, 'max-receives')
     const [attempt, firstAt, until] = [before.attempt + 1, before.firstAt || now, now + settings.visibilityMs]
     const token = Math.max(partition.registers.version, before.token) + 1
-    const note = this.#shared({ state: 'lent', attempt, token, firstAt, until, holder, number }, like)
+    const isOvertaken = (this.#isUnused(offset) && offset + 1 < this.#seenEnd) || undefined
+    const note = this.#shared({ state: 'lent', attempt, token, firstAt, until, holder, number, isOvertaken }, like)
+    this.#seenEnd = Math.max(this.#seenEnd, offset + 1)
     this.#state.change(offset, 'lent', note, Number.POSITIVE_INFINITY)
     return note
   }
@@ -76,6 +88,7 @@ export class Loans {
     if (standing === undefined) return verb === 'finish' || offset < purgedEnd ? undefined : 'settled'
     if (verb === 'finish') return void this.#state.finish(offset)
     if (note?.token !== token) return 'expired'
+    if (note.commit !== undefined) return verb === 'extend' ? undefined : 'settled'
     if (standing === 'dying') return note.state === verb ? undefined : 'expired'
     if (note.state === 'returned' && !evenIfReturned) return 'settled'
     if (verb === 'ack') this.#state.finish(offset)
@@ -84,6 +97,33 @@ export class Loans {
     else if (verb !== 'extend') this.giveUp(offset, verb)
     else this.#state.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until: this.#leader.now + ms }))
     return undefined
+  }
+
+  /** Applies one step of a commit. Returns false, and changes nothing, if the step needs a delivery that has ended. */
+  commit({ id, step, deliveries }: CommitRequest, isRepeat: boolean): boolean {
+    const { index } = this.#state
+    const isHeld = ([offset, token]: (typeof deliveries)[number]) => {
+      const note = index.noteOf(offset)
+      return note?.token === token && (note.state === 'lent' || note.state === 'lapsed') && (note.commit ?? id) === id
+    }
+    // The first copy of the request may have acknowledged the messages.
+    if (step === 'ack' && isRepeat && deliveries.every(([at]) => index.standingOf(at) === undefined)) return true
+    if (step === 'ack') return deliveries.every(isHeld)
+    if (step === 'reserve' && !deliveries.every(isHeld)) return false
+    const until = this.#leader.now + limits.commitReserveMs
+    for (const [offset] of deliveries) {
+      const note = index.noteOf(offset) as Note
+      if (step === 'reserve')
+        this.#state.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until, commit: id }))
+      else if (index.noteOf(offset)?.commit !== id) continue
+      else if (step === 'finish') this.#state.finish(offset)
+      else this.takeBack(offset, 'returned')
+    }
+    return true
+  }
+
+  isReserved(offset: number): boolean {
+    return this.#state.index.noteOf(offset)?.commit !== undefined
   }
 
   /** Takes a message back after a failed delivery. */
@@ -107,8 +147,14 @@ export class Loans {
   unlend(offset: number): void {
     if (!this.#checkReturn(offset)) return
     const { attempt, token, firstAt } = this.#state.index.noteOf(offset) as Note
-    const note = attempt > 1 ? this.#shared({ ...undelivered, attempt: attempt - 1, token, firstAt }) : undefined
+    const note = attempt > 1 ? this.#shared({ ...undelivered, attempt: attempt - 1, token, firstAt }) : undelivered
     this.#state.change(offset, 'ready', note)
+    while (this.#isUnused(this.#seenEnd - 1)) this.#seenEnd--
+  }
+
+  /** Whether the message was lent, and has come back before any application saw it. */
+  #isUnused(offset: number): boolean {
+    return this.#state.index.noteOf(offset)?.attempt === 0
   }
 
   giveUp(offset: number, state: DeadReason): void {
@@ -129,7 +175,9 @@ export class Loans {
   #shared(note: Note, like = this.#last): Note {
     const isSameLoan = like.token === note.token && like.holder === note.holder && like.number === note.number
     const isSameTime = like.until === note.until && like.firstAt === note.firstAt
-    this.#last = isSameLoan && isSameTime && like.state === note.state && like.attempt === note.attempt ? like : note
+    const isSameState =
+      like.state === note.state && like.commit === note.commit && like.isOvertaken === note.isOvertaken
+    this.#last = isSameLoan && isSameTime && isSameState && like.attempt === note.attempt ? like : note
     return this.#last
   }
 }

@@ -26,6 +26,10 @@ export interface Note {
   readonly until: number
   readonly holder?: Holder | undefined
   readonly number?: number | undefined
+  /** The commit for which the message is reserved. Only that commit, or the end of `until`, ends the loan. */
+  readonly commit?: string | undefined
+  /** See `MessageRun`. */
+  readonly isOvertaken?: true | undefined
 }
 
 export interface Facts {

@@ -59,9 +59,9 @@ export class Reader {
       body.addValue(nothing, record, record.length + 4)
       offsets.add(offset)
       const { time } = head.fields
-      const { attempt = 0, token = 0, firstAt = 0 } = note ?? {}
+      const { attempt = 0, token = 0, firstAt = 0, isOvertaken = false } = note ?? {}
       if (last?.time === time && last.offset + last.count === offset && note === lastNote) last.count++
-      else runs.push({ offset, count: 1, time, author: head.author, attempt, token, firstAt })
+      else runs.push({ offset, count: 1, time, author: head.author, attempt, token, firstAt, isOvertaken })
       lastNote = note
       return undefined
     })
