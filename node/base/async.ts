@@ -51,6 +51,11 @@ export function raceSignal<T>(work: Promise<T>, signal: AbortSignal | undefined)
   })
 }
 
+/** Waits for two steps that may have nothing to wait for. Returns undefined if neither has. */
+export function afterBoth(one: Promise<void> | undefined, other: Promise<void> | undefined): Promise<void> | undefined {
+  return one && other ? Promise.all([one, other]).then(() => undefined) : (one ?? other)
+}
+
 /** Lets loops wait until their condition may have changed. */
 export class Wakeup {
   #next: PromiseWithResolvers<void> | undefined

@@ -26,7 +26,10 @@ export class ClientIds {
    * Resolves with undefined if another connection keeps the id. An owner whose peer does not answer loses the id.
    * Rejects with `BrokerError` if the id is too long, and otherwise like a publish.
    */
-  async claim(id: string, options: Pick<SessionOptions, 'takesOver' | 'onLost'>): Promise<ClientIdClaim | undefined> {
+  async claim(
+    id: string,
+    options: Pick<SessionOptions, 'takesOver' | 'onLost' | 'isWanted'>,
+  ): Promise<ClientIdClaim | undefined> {
     const { namespace } = this.#guard
     const key = clientIdPrefix + id
     if (Buffer.byteLength(key) > limits.keyBytesMax) throw this.#guard.refusal('invalid-name', 'subject', id)

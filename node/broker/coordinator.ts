@@ -12,6 +12,7 @@ import {
   type RequestOf,
 } from '../messaging/coordinator/coordination.ts'
 import type { Readable } from '../messaging/coordinator/member.ts'
+import type { Turns } from '../messaging/log/access/turns.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { Logs } from '../messaging/log-api/logs.ts'
 import type { AclOperation } from './acls.ts'
@@ -46,10 +47,17 @@ export type TransactionSummary = AnswerOf<'transactions'>['transactions'][number
 export class ScopeCoordinator {
   readonly #logs: Logs
   readonly #guard: Guard
+  readonly #turns: Turns | undefined
 
-  constructor(logs: Logs, guard: Guard) {
+  constructor(logs: Logs, guard: Guard, turns?: Turns) {
     this.#logs = logs
     this.#guard = guard
+    this.#turns = turns
+  }
+
+  /** Returns the same access for one connection, whose requests must not overtake those of a later connection. */
+  inOrder(turns: Turns): ScopeCoordinator {
+    return new ScopeCoordinator(this.#logs, this.#guard, turns)
   }
 
   get readable(): Readable {
@@ -103,7 +111,7 @@ export class ScopeCoordinator {
     timeoutMs?: number,
   ): Promise<AnswerOf<O>> {
     const group = this.#nameOf('group', name, groupOperations[operation] ?? 'read')
-    return this.#logs.coordination.ask(operation, { ...request, group } as RequestOf<O>, timeoutMs)
+    return this.#logs.coordination.ask(operation, { ...request, group } as RequestOf<O>, timeoutMs, this.#turns)
   }
 
   async forTransaction<O extends TransactionOperation>(
@@ -111,10 +119,8 @@ export class ScopeCoordinator {
     operation: O,
     request: Omit<RequestOf<O>, 'id'>,
   ): Promise<AnswerOf<O>> {
-    return this.#logs.coordination.ask(operation, {
-      ...request,
-      id: this.#nameOf('transaction', name, 'write'),
-    } as RequestOf<O>)
+    const id = this.#nameOf('transaction', name, 'write')
+    return this.#logs.coordination.ask(operation, { ...request, id } as RequestOf<O>, undefined, this.#turns)
   }
 
   async commitInTransaction(
@@ -123,7 +129,7 @@ export class ScopeCoordinator {
     request: Omit<RequestOf<'commitInTransaction'>, 'id' | 'group'>,
   ): Promise<object> {
     const names = { id: this.#nameOf('transaction', transaction, 'write'), group: this.#nameOf('group', group, 'read') }
-    return this.#logs.coordination.ask('commitInTransaction', { ...request, ...names })
+    return this.#logs.coordination.ask('commitInTransaction', { ...request, ...names }, undefined, this.#turns)
   }
 
   /** Lists the groups that the user may describe, or with `isAll` every group. */

@@ -95,8 +95,8 @@ export class DurableQueue implements QueueEngine {
     yield* (await this.open()).browseAll(selector)
   }
 
-  async purge(): Promise<number> {
-    return (await this.open()).purge({ keepInFlight: true })
+  async purge(isWanted?: () => boolean): Promise<number> {
+    return (await this.open()).purge({ keepInFlight: true }, isWanted)
   }
 
   async addRules(given: Rules, defaults: Rules): Promise<void> {

@@ -6,7 +6,7 @@ import { isOwn, logTopicOf } from '../base/wire/topic.ts'
 import type { StoredSettings } from '../cluster/registry/topics.ts'
 import { type PartitionKey, partitionKeyOf } from '../messaging/coordinator/member.ts'
 import type { BlockQuery } from '../messaging/log/access/block-reads.ts'
-import type { Blocks } from '../messaging/log/access/blocks.ts'
+import type { BlockOrigin, Blocks } from '../messaging/log/access/blocks.ts'
 import type { LogEntry } from '../messaging/log/catalog/entries.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { PartitionSizes } from '../messaging/log/retention/unacknowledged.ts'
@@ -23,6 +23,7 @@ export type { CommittedOffset } from '../messaging/coordinator/offsets.ts'
 export { type CoordinatorRefusal, CoordinatorRefused } from '../messaging/coordinator/refusal.ts'
 export { BlockRefused } from '../messaging/log/access/appender.ts'
 export { murmur3 } from '../messaging/log/access/key-hash.ts'
+export { TurnRefused, Turns } from '../messaging/log/access/turns.ts'
 export type { PartitionSizes } from '../messaging/log/retention/unacknowledged.ts'
 export type { BlockRefusal } from '../messaging/log/state/producers.ts'
 
@@ -266,9 +267,9 @@ export class BrokerPartition {
     return { leader: this.#logs.leaderOf(this.#topic), voters }
   }
 
-  append(block: Uint8Array, timeoutMs: number): Promise<number> {
+  append(block: Uint8Array, timeoutMs: number, origin?: BlockOrigin): Promise<number> {
     this.#require('write')
-    return this.#logs.blocks.append(this.#topic, block, timeoutMs)
+    return this.#logs.blocks.append(this.#topic, block, timeoutMs, origin)
   }
 
   /** Whether fewer than `count` replicas are known to be running. */

@@ -36,7 +36,8 @@ export interface QueueEngine {
    */
   consume(options: ConsumeOptions, sink: Sink): Promise<Consumer | undefined>
   browse(selector: Selector | undefined): AsyncIterable<BrowsedMessage>
-  purge(): Promise<number>
+  /** `isWanted` is asked after a wait for the queue's leader. If it returns false, nothing is removed. */
+  purge(isWanted?: () => boolean): Promise<number>
   addRules(rules: Rules, defaults: Rules): Promise<void>
   conflictWith?(rules: Rules): keyof Rules | undefined
   isDefinedAsClassic?(): Promise<boolean>
@@ -172,8 +173,8 @@ export class BrokerQueue {
   }
 
   /** Removes the messages that are not in flight, and resolves with their number. */
-  async purge(): Promise<number> {
-    return this.#unlessGone(this.#with('read').purge())
+  async purge(isWanted?: () => boolean): Promise<number> {
+    return this.#unlessGone(this.#with('read').purge(isWanted))
   }
 
   /** Returns a rule to which a file of definitions has given another value. */

@@ -188,6 +188,14 @@ export const gatewayLimits = {
   clientUnnamedMax: 1_000,
   /** How long a server that is shutting down waits for its clients to disconnect. */
   clientCloseMs: 2 * second,
+  /** After this silence, a client may have given up its requests. It must then repeat them for a new leader. */
+  clientPromptMs: 2 * second,
+  /**
+   * After a pause of this length, a peer holds back each connection's input until no more arrives for `clientDrainMs`,
+   * in order to see whether its client has left. It holds the input for at most `clientStallMs`.
+   */
+  clientStallMs: 750,
+  clientDrainMs: 20,
   /** The idle time after which TCP keep-alive starts checking that the client's machine is still reachable. */
   clientKeepAliveMs: 60 * second,
   /** How often the visibility timeouts of unacknowledged messages are checked and renewed. */

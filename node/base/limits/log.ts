@@ -182,6 +182,11 @@ export const logLimits = {
    */
   logProducersMax: 100_000,
   /**
+   * Producers or members whose latest connection a leader remembers, and partitions for which a connection keeps a
+   * ticket. Above the limit, the oldest are forgotten, which costs some requests a round trip for a new ticket.
+   */
+  logTurnsMax: 10_000,
+  /**
    * A block is a producer's batch of records, stored unchanged. These limits bound the memory and the time for decoding
    * a block: its decompressed size, its records and headers together, and its compressed chunks. A larger block is
    * refused.

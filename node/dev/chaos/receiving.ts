@@ -77,12 +77,14 @@ interface MemberRef {
 }
 
 /** The member really leaves its group, as after a long pause, and the coordinator then refuses its request. */
-export function faultyCoordinator({ dice }: Weather, coordinator: ScopeCoordinator): ScopeCoordinator {
+export function faultyCoordinator(weather: Weather, coordinator: ScopeCoordinator): ScopeCoordinator {
+  const { dice } = weather
   const isExpelled = (place: string, operation: string) =>
     operation === 'commit'
       ? dice.strikes('duplicate', place, `a member of ${place} is expelled before its commit, so records come again`)
       : dice.strikes('rebalance', place, `a member of ${place} is expelled, and the group rebalances`)
   return withOverrides(coordinator, {
+    inOrder: (turns) => faultyCoordinator(weather, coordinator.inOrder(turns)),
     forGroup(group, operation, request, timeoutMs) {
       const { member = request } = request as { member?: object }
       const { id, instance, generation } = member as MemberRef

@@ -380,7 +380,7 @@ export class Channel {
   }
 
   #run({ method, content }: Command): void {
-    if (this.#state !== 'open') return
+    if (this.#state !== 'open' || (expectsAnswer(method) && this.session.client.hasGivenUp)) return
     try {
       const done = this.#dispatch(method, content)
       if (!(done instanceof Promise)) return
@@ -437,4 +437,9 @@ export class Channel {
     if (name !== 'basic.get') return request(this, fields)
     return this.session.gets.run(() => (this.#state === 'open' ? request(this, fields) : undefined))
   }
+}
+
+/** Whether the client waits for the method's outcome, and so repeats the method elsewhere if it gives up. */
+function expectsAnswer({ name, fields }: Method): boolean {
+  return 'nowait' in fields ? !fields.nowait : name === 'queue.unbind' || name === 'basic.get' || name === 'tx.commit'
 }

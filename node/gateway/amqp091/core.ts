@@ -7,7 +7,7 @@ import type { MethodName } from './methods.ts'
 import type { Outbox } from './outbox.ts'
 
 export interface Session {
-  readonly client: Connected
+  readonly client: Connected & { readonly hasGivenUp: boolean }
   readonly scope: Scope
   readonly user: string
   /** Whether the user may publish with the `user_id` of another user. */

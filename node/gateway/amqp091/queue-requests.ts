@@ -41,7 +41,7 @@ export const queueRequests: Requests<'queue'> = {
   async 'queue.purge'(channel, { queue: name, nowait }) {
     const queue = await channel.queue(name)
     await channel.publisher.stored()
-    const messageCount = await queue.purge()
+    const messageCount = await queue.purge(() => nowait || !channel.session.client.hasGivenUp)
     if (!nowait) channel.send('queue.purge-ok', { messageCount })
   },
 

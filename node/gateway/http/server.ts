@@ -7,6 +7,7 @@ import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { brokerOf } from '../contract.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
+import { hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
 import { api } from './api/api.ts'
 import { pageRoutes } from './assets.ts'
@@ -108,11 +109,13 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     errorHandler: () => {},
   })
   app.decorateRequest('apiCaller')
+  const stalls = local && new Stalls(local.clock)
   app.addHook('onRequest', async (request) => {
     const { raw, headers, is404 } = request
     const { needs = is404 ? 'login' : 'token', publishes } = request.routeOptions.config
     const refusal = refusalOf(headers, isLoopback(where.host) && !isEncrypted(raw))
     if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
+    if (await stalls?.afterwards()?.then(() => hasLeft(raw))) throw new GrapevineError('ApiFailed', 'the client has left', { status: 408 })
     if (needs !== 'nothing') {
       // Monitoring must go on while the cluster has no majority.
       request.apiCaller = await logins.callerOf(raw, { needsView: needs !== 'read-only' })
@@ -149,6 +152,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   app.addHook('onClose', async () => {
     served.close()
     history.close()
+    stalls?.close()
     logins.close()
   })
   register(app, api, handlersOf(broker, logins, history, served), logins)

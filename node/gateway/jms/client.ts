@@ -109,8 +109,11 @@ class Client implements JmsClient {
     return this.#request(async () => {
       if (!generatedClientId.test(clientId)) {
         const onLost = () => this.#connection.force(`another connection has taken the client id ${clientId}`)
-        if ((await this.#scope.clientIds.claim(clientId, { onLost })) === undefined)
-          throw new JmsError('client-id-in-use', `client ${clientId} is already connected`)
+        const isWanted = () => !this.#connection.hasGivenUp
+        const claim = await this.#scope.clientIds.claim(clientId, { onLost, isWanted })
+        // The id is left to the client's next connection. The messages that it sent without waiting still count.
+        if (claim === undefined && !isWanted()) return
+        if (claim === undefined) throw new JmsError('client-id-in-use', `client ${clientId} is already connected`)
       }
       this.#named.clientId = clientId
     })
@@ -139,7 +142,7 @@ class Client implements JmsClient {
   unsubscribe(named: Name): Promise<void> {
     return this.#request(async () => {
       await this.#subscriptions.left()
-      await this.#named.unsubscribe(named)
+      if (!this.#connection.hasGivenUp) await this.#named.unsubscribe(named)
     })
   }
 
@@ -169,7 +172,7 @@ class Client implements JmsClient {
       await this.#subscriptions.left()
       for (const part of partsOf(destination)) {
         if (this.#subscriptions.isInUse(textOf(part))) throw new JmsError('in-use', `${textOf(part)} has a consumer`)
-        await this.#destinations.delete(part)
+        if (!this.#connection.hasGivenUp) await this.#destinations.delete(part)
       }
     })
   }

@@ -171,6 +171,7 @@ export class Connection implements Conversation {
     const session = gate.session ?? (await gate.admit())
     gate.hasRefused ||= session === undefined
     if (!session?.login.isValid()) return undefined
+    if (this.#client.hasGivenUp && !(api === 'produce' && (request as Request<typeof api>).acks === 0)) return undefined
     this.#clientId = printable(call.clientId)
     const { served } = this.#client
     served.identify(`${this.#software || 'kafka'} app/${this.#clientId}`, session.login.user.name || undefined)

@@ -5,7 +5,13 @@ import { BlockCorrupt } from '../../base/wire/block.ts'
 import { BlockTooLarge } from '../../base/wire/block-compression.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { BrokerError } from '../../broker/errors.ts'
-import { type BlockRefusal, BlockRefused, type CoordinatorRefusal, CoordinatorRefused } from '../../broker/logs.ts'
+import {
+  type BlockRefusal,
+  BlockRefused,
+  type CoordinatorRefusal,
+  CoordinatorRefused,
+  TurnRefused,
+} from '../../broker/logs.ts'
 
 export const codes = {
   UNKNOWN_SERVER_ERROR: -1,
@@ -185,6 +191,7 @@ export function isFailure(outcome: object): outcome is Failure {
 function codeNameOf(error: unknown): CodeName {
   if (error instanceof KafkaError) return error.code
   if (error instanceof CoordinatorRefused) return ofCoordinatorRefusal[error.refusal]
+  if (error instanceof TurnRefused) return 'NOT_LEADER_OR_FOLLOWER'
   if (error instanceof BlockCorrupt) return 'CORRUPT_MESSAGE'
   if (error instanceof BlockTooLarge) return 'MESSAGE_TOO_LARGE'
   if (error instanceof WireError) return 'INVALID_RECORD'

@@ -2,6 +2,7 @@
 
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { BrokerError } from '../../broker/errors.ts'
+import { Turns } from '../../broker/logs.ts'
 import type { Login, Logins } from '../kit/login.ts'
 import type { Request, Response } from './codec.ts'
 import { codes } from './errors.ts'
@@ -91,7 +92,18 @@ export class Gate {
       const scope = broker.enter(user, this.namespace)
       client.open(login)
       await broker.checkConnectionQuota(this.namespace)
-      this.session = { ...this.#parts, login, scope, ends: new Map() }
+      const turns = new Turns({
+        isGone: () => client.isEnding,
+        heard: () => client.heard,
+      })
+      this.session = {
+        ...this.#parts,
+        login,
+        scope,
+        turns,
+        coordinator: scope.coordinator.inOrder(turns),
+        ends: new Map(),
+      }
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error
       logins.reportRefusal(user.name, client.ends.remoteHost, error.message)

@@ -16,7 +16,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
         const isIn = (filter: Set<string> | undefined, value: string) =>
           !filter?.size || filter.has(value.toLowerCase())
         const isAll = session.login.user.acls?.on(session.scope.namespace, 'describe', 'cluster', clusterName)
-        const groups = (await ifCoordinator(session, await session.scope.coordinator.groups(isAll))).filter(
+        const groups = (await ifCoordinator(session, await session.coordinator.groups(isAll))).filter(
           ({ state, type }) => isIn(states, state) && isIn(types, type),
         )
         return {
@@ -32,7 +32,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
     describeGroups: async ({ groups, includeAuthorizedOperations }, { session, version }) => ({
       groups: await each([...new Set(groups)], async (groupId) => {
         const group = await attempt(async () => {
-          const found = await session.scope.coordinator.forGroup(groupId, 'describe', {})
+          const found = await session.coordinator.forGroup(groupId, 'describe', {})
           return found.type === 'classic'
             ? found
             : fail('GROUP_ID_NOT_FOUND', `Group ${groupId} is not a classic group.`)
@@ -104,7 +104,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
       results: await each([...new Set(groupsNames)], async (groupId) => {
         return {
           groupId,
-          ...(await attempt(() => session.scope.coordinator.forGroup(groupId, 'deleteGroup', {}), ofCoordinator)),
+          ...(await attempt(() => session.coordinator.forGroup(groupId, 'deleteGroup', {}), ofCoordinator)),
         }
       }),
     }),

@@ -31,7 +31,7 @@ export const groupHandlers: Handlers<
         logs: subscription?.names.flatMap((name) => session.scope.logs.idOf(name) ?? []) ?? [],
         ...subscription,
       }
-      return session.scope.coordinator.forGroup(request.groupId, 'join', join, rebalanceMs + limits.coordinatorCallMs)
+      return session.coordinator.forGroup(request.groupId, 'join', join, rebalanceMs + limits.coordinatorCallMs)
     }, ofCoordinator)
     if (isFailure(joined)) return { errorCode: joined.errorCode, memberId, protocolName: null }
     if (joined.generation < 0) return { errorCode: codes.MEMBER_ID_REQUIRED, memberId: joined.id, protocolName: null }
@@ -63,7 +63,7 @@ export const groupHandlers: Handlers<
     })
     const sync = { id, instance, generation, protocolType, protocol: request.protocolName, shares }
     const synced = await attempt(
-      () => session.scope.coordinator.forGroup(request.groupId, 'sync', sync, limits.kafkaSessionMsMax),
+      () => session.coordinator.forGroup(request.groupId, 'sync', sync, limits.kafkaSessionMsMax),
       ofCoordinator,
     )
     if (isFailure(synced)) return synced
@@ -77,14 +77,11 @@ export const groupHandlers: Handlers<
   },
 
   heartbeat: ({ groupId, memberId: id, groupInstanceId: instance, generationId: generation }, { session }) =>
-    attempt(
-      () => session.scope.coordinator.forGroup(groupId, 'heartbeat', { id, instance, generation }),
-      ofCoordinator,
-    ),
+    attempt(() => session.coordinator.forGroup(groupId, 'heartbeat', { id, instance, generation }), ofCoordinator),
 
   async leaveGroup({ groupId, memberId, members }, { session, version }) {
     const leave = (id: string, instance: string | null) =>
-      attempt(() => session.scope.coordinator.forGroup(groupId, 'leave', { id, instance }), ofCoordinator)
+      attempt(() => session.coordinator.forGroup(groupId, 'leave', { id, instance }), ofCoordinator)
     if (version < 3) return leave(memberId, null)
     const results = await each(members, async (member) => ({
       errorCode: 0,
@@ -97,7 +94,10 @@ export const groupHandlers: Handlers<
   },
 
   async consumerGroupHeartbeat(request, call) {
-    const { coordinator, logs } = call.session.scope
+    const {
+      coordinator,
+      scope: { logs },
+    } = call.session
     const { memberEpoch: generation, subscribedTopicNames: names, subscribedTopicRegex: pattern } = request
     const memberId = request.memberId || (generation === 0 && call.version === 0 ? call.session.broker.randomId() : '')
     const answer = await attempt(

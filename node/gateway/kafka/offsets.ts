@@ -40,7 +40,7 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
       ...(version < 9 && { STALE_MEMBER_EPOCH: 'UNSUPPORTED_VERSION' }),
     }
     const store = async (offsets: CommittedOffset[]) => {
-      const { coordinator } = session.scope
+      const { coordinator } = session
       try {
         return await coordinator.forGroup(groupId, 'commit', { member, offsets })
       } catch (error) {
@@ -65,7 +65,7 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
     return commit(session, topics, (offsets) => {
       const act = async () => {
         const transaction = sent.adds ? undefined : await meantTransactionOf(transactionalId, call)
-        return session.scope.coordinator.commitInTransaction(transactionalId, groupId, {
+        return session.coordinator.commitInTransaction(transactionalId, groupId, {
           ...sent,
           transaction,
           offsets,
@@ -107,7 +107,7 @@ export const offsetHandlers: Handlers<'offsetCommit' | 'txnOffsetCommit' | 'offs
         ),
       )
       const partitions = found.flat().flatMap((partition) => (isFailure(partition) ? [] : partition.key))
-      const { inUse } = await session.scope.coordinator.forGroup(groupId, 'deleteOffsets', { partitions })
+      const { inUse } = await session.coordinator.forGroup(groupId, 'deleteOffsets', { partitions })
       const codeOf = (partition: { key: string } | Failure) =>
         isFailure(partition)
           ? partition.errorCode

@@ -13,7 +13,7 @@ import {
   setBlockTransaction,
 } from '../../base/wire/block.ts'
 import { blockCompressions } from '../../base/wire/block-compression.ts'
-import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
+import type { BrokerLog, BrokerPartition, LogStoredSettings, Turns } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
 import { propertyOf } from './configs.ts'
 import { attempt, codes, type Failure, fail, isFailure, type Replacements } from './errors.ts'
@@ -71,7 +71,7 @@ export const produceHandlers: Handlers<'produce'> = {
       }
     const verified = await inTransaction(checked, request, call)
     const timeoutMs = Math.min(Math.max(request.timeoutMs, limits.kafkaProduceMsMin), limits.confirmTimeoutMs)
-    const appending = verified.map((outcome) => appendedOf(outcome, timeoutMs))
+    const appending = verified.map((outcome) => appendedOf(outcome, timeoutMs, acks === 0 ? undefined : session.turns))
     // The batches are now in the order of their partitions, so the next request cannot overtake them.
     release()
     const results = await Promise.all(appending)
@@ -180,6 +180,7 @@ async function inTransaction(
       if (batches.some(({ header }) => header.producer !== producer || header.epoch !== epoch))
         fail('INVALID_RECORD', 'the batches of a request are from different producers')
       const partitions = batches.map(({ partition }) => partition.key)
+      // A producer has a connection to each leader, so the coordinator cannot order these requests.
       return session.scope.coordinator.forTransaction(transactionalId, 'addPartitions', {
         producer,
         epoch,
@@ -195,11 +196,16 @@ async function inTransaction(
   return outcomes
 }
 
-async function appendedOf(outcome: Outcome, timeoutMs: number): Promise<Partial<Failure> & { baseOffset: number }> {
+async function appendedOf(
+  outcome: Outcome,
+  timeoutMs: number,
+  turns: Turns | undefined,
+): Promise<Partial<Failure> & { baseOffset: number }> {
   if (isFailure(outcome)) return { ...outcome, baseOffset: -1 }
-  const { partition, block, logAppendTimeMs, copiesMin } = outcome
+  const { partition, block, header, logAppendTimeMs, copiesMin } = outcome
+  const origin = turns && header.producer >= 0 ? { turns, subject: `${header.producer}/${header.epoch}` } : undefined
   const appended = await attempt(async () => {
-    const baseOffset = await partition.append(block, timeoutMs)
+    const baseOffset = await partition.append(block, timeoutMs, origin)
     if (copiesMin > 1 && !(await partition.hasCopies(baseOffset, copiesMin, Math.min(timeoutMs, limits.logLeaseMs))))
       fail('NOT_ENOUGH_REPLICAS_AFTER_APPEND', `min.insync.replicas is ${copiesMin}, and fewer replicas have the batch`)
     return { baseOffset, logAppendTimeMs, logStartOffset: partition.start }

@@ -1,6 +1,6 @@
 /** The state that the request handlers of one connection share, and the lookup of topics. */
 import { type AclOperation, clusterName } from '../../broker/acls.ts'
-import type { BrokerLog, BrokerPartition, Wanted } from '../../broker/logs.ts'
+import type { BrokerLog, BrokerPartition, Turns, Wanted } from '../../broker/logs.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
@@ -15,6 +15,9 @@ export interface Session {
   readonly client: ClientConnection
   readonly login: Login
   readonly scope: Scope
+  /** These two keep the connection's requests from overtaking those of the client's next connection. */
+  readonly turns: Turns
+  readonly coordinator: Scope['coordinator']
   /** Aborts when the connection closes. */
   readonly closed: AbortSignal
   /** For each partition that the client has fetched, the offset at which its leader said that it ends. */

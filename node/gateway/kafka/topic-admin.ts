@@ -61,7 +61,10 @@ export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'cre
           const partition = partitionOf(log, partitionIndex)
           if (log.settings.compact && !log.settings.expiresKeys) fail('POLICY_VIOLATION')
           if (offset < -1) fail('OFFSET_OUT_OF_RANGE')
-          const { start } = await partition.removeBefore(offset === -1 ? 'end' : offset)
+          // A request that waits for a leader must not delete the records that arrive meanwhile.
+          const end = offset === -1 ? (await partition.bounds()).end : offset
+          if (session.client.hasGivenUp) fail('REQUEST_TIMED_OUT')
+          const { start } = await partition.removeBefore(end)
           return start < offset ? fail('OFFSET_OUT_OF_RANGE') : { lowWatermark: start }
         }, ofAdministration)
         return { partitionIndex, lowWatermark: -1, ...removed }

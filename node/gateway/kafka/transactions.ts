@@ -36,7 +36,7 @@ export function ofTransactions(knowsFenced: boolean): Replacements {
  * waiting for the response when the number was read. If that is in doubt, the client has to send its request again.
  */
 export async function meantTransactionOf(id: string, { session, arrivedAt }: Call): Promise<number> {
-  const { transaction } = await session.scope.coordinator.forTransaction(id, 'latestTransaction', {})
+  const { transaction } = await session.coordinator.forTransaction(id, 'latestTransaction', {})
   const isLate = session.client.clock.now() - arrivedAt > limits.kafkaPromptMs
   return isLate || session.closed.aborted ? fail('COORDINATOR_NOT_AVAILABLE') : transaction
 }
@@ -54,7 +54,7 @@ export const transactionHandlers: Handlers<
     { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch },
     { session, version },
   ) {
-    const { coordinator } = session.scope
+    const { coordinator } = session
     const started = await attempt(
       () => {
         if ((producerId === -1) !== (producerEpoch === -1)) fail('INVALID_REQUEST')
@@ -91,7 +91,7 @@ export const transactionHandlers: Handlers<
     const added = await attempt(
       () => {
         if (found.flat().some(isFailure)) fail('OPERATION_NOT_ATTEMPTED')
-        return session.scope.coordinator.forTransaction(id, 'addPartitions', {
+        return session.coordinator.forTransaction(id, 'addPartitions', {
           producer,
           epoch,
           partitions,
@@ -113,7 +113,7 @@ export const transactionHandlers: Handlers<
   addOffsetsToTxn: ({ transactionalId, producerId: producer, producerEpoch: epoch, groupId }, { session, version }) =>
     attempt(
       async () => {
-        const { coordinator } = session.scope
+        const { coordinator } = session
         coordinator.require('group', groupId, 'read')
         await coordinator.forTransaction(transactionalId, 'addPartitions', {
           producer,
@@ -132,7 +132,7 @@ export const transactionHandlers: Handlers<
         const raisesEpoch = call.version >= raisesEpochFrom
         const transaction = raisesEpoch ? undefined : await meantTransactionOf(transactionalId, call)
         const end = { producer, epoch, transaction, outcome: committed ? 'commit' : 'abort', raisesEpoch } as const
-        const next = await call.session.scope.coordinator.forTransaction(transactionalId, 'endTransaction', end)
+        const next = await call.session.coordinator.forTransaction(transactionalId, 'endTransaction', end)
         return { producerId: next.producer, producerEpoch: next.epoch }
       },
       ofTransactions(call.version >= 2),
@@ -191,7 +191,7 @@ export const transactionHandlers: Handlers<
       const work = patternWork((why) => fail('INVALID_REGULAR_EXPRESSION', why))
       const now = session.scope.clock.now()
       const [wantedStates, wantedProducers] = [new Set(stateFilters), new Set(producerIdFilters)]
-      const transactionStates = (await ifCoordinator(session, await session.scope.coordinator.transactions()))
+      const transactionStates = (await ifCoordinator(session, await session.coordinator.transactions()))
         .filter(
           ({ id, startedAt }) =>
             (!transactionalIdPattern || pattern.matches(id, work)) &&

@@ -3,7 +3,7 @@
  * is short, and closing. Each protocol supplies a `Conversation`, which reads and writes its frames.
  */
 
-import { afterAwake } from '../../base/async.ts'
+import { afterAwake, afterBoth } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo, Multiplexed, OpenConnection } from '../../broker/connections.ts'
 import { BrokerError, brokerErrors } from '../../broker/errors.ts'
@@ -11,7 +11,9 @@ import type { Shortage } from '../../broker/pressure.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
 import { Budget, type PeerBudget } from './budget.ts'
+import { Attendance } from './attendance.ts'
 import { HeldInput } from './held-input.ts'
+import type { Stalls } from './stalls.ts'
 import type { Login } from './login.ts'
 import { Outbox } from './outbox.ts'
 import type { Pending } from './pending.ts'
@@ -53,6 +55,7 @@ export interface ConnectionParts {
   memory: PeerBudget
   served: ServedConnection
   leaving: Pending
+  stalls: Pick<Stalls, 'current' | 'drained'>
   /** The listener's connections that may wait for their login without a deadline. */
   unnamed: Set<ClientConnection>
   broker: Pick<Broker, 'report' | 'pressure' | 'connections' | 'usage' | 'secondDisk' | 'checkConnectionQuota' | 'view'>
@@ -76,6 +79,7 @@ export class ClientConnection implements OpenConnection {
   readonly #entering = new Map<string, Promise<void> | undefined>()
   readonly #throttle: Throttle
   readonly #input: HeldInput
+  readonly #attendance: Attendance
   /** Empty before the login, and if the client can use several namespaces. */
   #soleNamespace = ''
   #login: Login | undefined
@@ -120,6 +124,7 @@ export class ClientConnection implements OpenConnection {
     })
     this.#throttle = new Throttle(parts.broker.usage, clock, () => this.#updatePaused())
     this.#timer = afterAwake(clock, limits.clientLoginMs, () => stream.destroy())
+    this.#attendance = new Attendance(clock, parts.stalls)
     this.conversation = converse(this)
     stream.start({
       onData: (chunk) => {
@@ -127,7 +132,8 @@ export class ClientConnection implements OpenConnection {
         // A login sees every change of the users that was confirmed before the client connected.
         const isFirst = this.#receivedBytes === 0
         this.#receivedBytes += chunk.length
-        this.#input.add(chunk, this.#isEnding ? undefined : isFirst ? view.barrier() : view.fresh())
+        const viewing = this.#isEnding ? undefined : isFirst ? view.barrier() : view.fresh()
+        this.#input.add(chunk, afterBoth(viewing, this.#attendance.onChunk()))
       },
       onSent: () => {
         if (this.#isPaused) this.#lastActivityAt = clock.now()
@@ -136,6 +142,25 @@ export class ClientConnection implements OpenConnection {
       onEnding: () => this.linger(),
       onClosed: () => this.#input.onClosed(),
     })
+  }
+
+  get isEnding(): boolean {
+    return this.#isEnding || this.#input.hasEnded
+  }
+
+  /** When the client was last known to be sending, and whether it can be expected to wait for the answer still. */
+  get heard(): { at: number; isPrompt: boolean } {
+    return { at: this.#attendance.heardAt, isPrompt: this.#attendance.isPrompt }
+  }
+
+  /** Whether the client left before this peer got to its input. Only the input that expects no answer still counts. */
+  get isAbandoned(): boolean {
+    return this.#attendance.isAbandoned
+  }
+
+  /** Whether the client has left after waiting in vain. It may have gone on through another peer. */
+  get hasGivenUp(): boolean {
+    return this.isAbandoned || (this.isEnding && !this.#attendance.isPrompt)
   }
 
   describe(): Omit<ConnectionInfo, 'peer'> {
@@ -306,6 +331,7 @@ export class ClientConnection implements OpenConnection {
   }
 
   #onData(chunk: Buffer): void {
+    if (this.#input.hasEnded) this.#attendance.onLeftBehind()
     const namespace = this.#soleNamespace
     this.conversation.onData(chunk)
     if (namespace !== '' && !this.#isEnding) this.#throttle.collect(namespace, chunk.length)

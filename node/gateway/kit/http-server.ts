@@ -6,6 +6,8 @@ import type { Broker } from '../contract.ts'
 import type { Served } from '../served.ts'
 import { httpTimeouts } from './http-timeouts.ts'
 import { type OpenServer, trackSockets } from './listener.ts'
+import { afterBoth } from '../../base/async.ts'
+import { hasLeft, Stalls } from './stalls.ts'
 
 export interface HttpApi {
   readonly broker: Broker
@@ -25,15 +27,16 @@ export interface HttpApi {
 /** Rejects with `ListenFailed`. */
 export async function serveHttpApi(api: HttpApi): Promise<OpenServer> {
   const { broker, access, served } = api
+  const stalls = new Stalls(broker.clock)
   const onRequest: RequestListener = (request, response) => {
-    const waiting = broker.view.fresh()
+    const waiting = afterBoth(broker.view.fresh(), stalls.afterwards())
     if (waiting === undefined) return void api.onRequest(request, response)
     const refuse = (error: Error) => {
       const headers = { 'content-type': 'application/json', connection: 'close' }
       response.writeHead(503, headers).end(JSON.stringify(api.unavailable(error.message)))
     }
     // A client that has given up may have sent a later request to another peer.
-    const answering = waiting.then(() => request.socket.destroyed || api.onRequest(request, response), refuse)
+    const answering = waiting.then(() => hasLeft(request) || api.onRequest(request, response), refuse)
     answering.catch(broker.clock.tasks.reporting('answer a request'))
   }
   const { certificate } = access
@@ -47,6 +50,7 @@ export async function serveHttpApi(api: HttpApi): Promise<OpenServer> {
   api.prepare?.(server)
   const close = async () => {
     const closed = new Promise((resolve) => server.close(resolve))
+    stalls.close()
     await api.close()
     destroySockets()
     await closed

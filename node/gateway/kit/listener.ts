@@ -14,6 +14,7 @@ import { PeerBudget } from './budget.ts'
 import { ClientConnection, type Conversation, closingReason, minorityReason } from './connection.ts'
 import type { Logins } from './login.ts'
 import { Pending } from './pending.ts'
+import { Stalls } from './stalls.ts'
 import { type ByteStream, SocketStream } from './stream.ts'
 
 export interface ListenerOptions {
@@ -58,6 +59,7 @@ export class Listener {
   readonly #unnamed = new Set<ClientConnection>()
   readonly #leaving: Pending
   readonly #unwatch: () => void
+  readonly #stalls: Stalls
   #port: { server: Server; destroySockets(): void } | undefined
   #onEmpty: (() => void) | undefined
   #closing: Promise<void> | undefined
@@ -67,6 +69,7 @@ export class Listener {
     const { clock } = broker
     this.#options = options
     this.#memory = PeerBudget.of(broker)
+    this.#stalls = new Stalls(clock)
     this.#leaving = new Pending(clock.tasks.reporting('clean up after a client', brokerErrors))
     this.#served = options.served ?? new Served(broker, protocol)
     broker.pressure.listeners.add(this.#onPressure)
@@ -111,6 +114,7 @@ export class Listener {
       memory: this.#memory,
       served,
       leaving: this.#leaving,
+      stalls: this.#stalls,
       unnamed: this.#unnamed,
       broker,
       onClosed,
@@ -132,6 +136,7 @@ export class Listener {
     const { clock } = broker
     this.#renewal.cancel()
     this.#unwatch()
+    this.#stalls.close()
     broker.pressure.listeners.delete(this.#onPressure)
     this.#served.close()
     access.close()

@@ -157,6 +157,8 @@ export class Connection implements Conversation {
     if (this.#mqtt === undefined) return this.#connect(packet as IConnectPacket)
     this.#client.served.did(packet.cmd)
     if (packet.cmd === 'disconnect') return this.#disconnect(this.#mqtt, packet)
+    // The client sends these again on its next connection, where later messages may have followed them.
+    if (this.#client.isAbandoned && packet.cmd === 'publish' && packet.qos > 0) return
     return this.#mqtt.onPacket(packet, bytes, following)
   }
 
@@ -178,11 +180,14 @@ export class Connection implements Conversation {
     client.open(login, packet.keepalive ? { ms: packet.keepalive * 750, send: sendNothing } : undefined)
     await broker.checkConnectionQuota(namespace)
     // A client that has given up waiting may be connected to another peer by now, and must not lose its session there.
-    if (this.#isEnding && this.#inputs.length === 0) return
+    const isWanted = () => !client.hasGivenUp && (!this.#isEnding || this.#inputs.length > 0)
     const { sink, ...callbacks } = this.#callbacks()
-    const claimed = await scope.subjects
-      .session(`mqtt/${clientId}`, sink, { ...options, ...callbacks, takesOver: true })
-      .catch(unavailable)
+    const claim = (id: string, asked: Partial<SessionOptions>) =>
+      scope.subjects.session(`mqtt/${id}`, sink, { ...asked, ...callbacks, takesOver: true }).catch(unavailable)
+    let claimed = isWanted() ? await claim(clientId, { ...options, isWanted }) : undefined
+    if (claimed === undefined && !isWanted() && this.#inputs.length === 0) return
+    // The messages that the client sent without waiting still count, so they get a session of their own.
+    if (claimed === undefined && !isWanted()) claimed = await claim(`auto-${broker.randomId()}`, {})
     if (claimed === undefined) throw new MqttError('unavailable', 'the client id is in use')
     const mqtt = new MqttClient(
       { ...claimed, client, writer: this.#writer, scope, clientId, fail: this.#fail },

@@ -94,7 +94,8 @@ export class Connection implements Conversation {
     const { name, command } = frame
     const { client, broker } = this.#parts
     if (name === 'ping') this.#send('pong', {})
-    if (name === 'ping' || name === 'pong') return
+    // The client sends all other commands again on its next connection.
+    if (name === 'ping' || name === 'pong' || (client.isAbandoned && name !== 'ack')) return
     if (name === 'connect' && this.#software === undefined) {
       this.#connect(command as Command<'connect'>).catch((error) =>
         this.#refuse(error instanceof PulsarError ? error.code : 'ServiceNotReady', Object(error).message),

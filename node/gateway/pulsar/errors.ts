@@ -4,7 +4,7 @@ import { isError } from '../../base/errors.ts'
 import type { Expected } from '../../base/tasks.ts'
 import { BrokerError, brokerErrors } from '../../broker/errors.ts'
 import { type SharingRefusal, SharingRefused } from '../../broker/log-groups.ts'
-import { BlockRefused, CoordinatorRefused } from '../../broker/logs.ts'
+import { BlockRefused, CoordinatorRefused, TurnRefused } from '../../broker/logs.ts'
 
 /** In the order of their numbers in the protocol. */
 export const errorCodes = [
@@ -79,6 +79,7 @@ function codeOf(error: unknown): ErrorCode {
     if (error.refusal === 'forbidden') return 'AuthorizationError'
     return error.refusal === 'invalid-name' ? 'InvalidTopicName' : 'NotAllowedError'
   }
+  if (error instanceof TurnRefused) return 'ServiceNotReady'
   if (error instanceof BlockRefused) return error.refusal === 'fenced' ? 'ProducerFenced' : 'ServiceNotReady'
   if (error instanceof CoordinatorRefused && error.refusal === 'busy') return 'ServiceNotReady'
   if (error instanceof CoordinatorRefused) return error.refusal === 'full' ? 'TooManyRequests' : 'InvalidTxnStatus'

@@ -7,7 +7,7 @@ import { countOf, type EntryMetadata, isOpaque, messagesOf, metadataOf } from '.
 import { type Long, longOf } from '../../base/wire/pulsar-fields.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { type Registered, type Registration, SharingRefused, type WriterTerms } from '../../broker/log-groups.ts'
-import { BlockRefused } from '../../broker/logs.ts'
+import { BlockRefused, Turns } from '../../broker/logs.ts'
 import { Steps } from '../kit/steps.ts'
 import { fail, PulsarError } from './errors.ts'
 import { type Command, type Entry, entryOf, type Payload } from './frames.ts'
@@ -46,6 +46,7 @@ export class Producer {
   #highest = -1n
   readonly #receipts: Receipts
   readonly #library: Library
+  readonly #origin: { readonly turns: Turns; readonly subject: string }
   #rules: Rules | undefined
   /** Set when the client must send an entry again. Later entries come again too, so they are not stored. */
   #isStopped = false
@@ -59,6 +60,12 @@ export class Producer {
     this.#onClosed = onClosed
     this.#library = libraryOf(session.about.software)
     this.#receipts = new Receipts(session.client, (command, outcome) => this.#respond(command, outcome))
+    const turns = new Turns({
+      isGone: () => session.client.isEnding || this.#open === undefined,
+      heard: () => session.client.heard,
+      stopsAfter: (error) => this.#mustResend(error, true),
+    })
+    this.#origin = { turns, subject: `p${this.#producer.toString(36)}` }
     this.#steps = new Steps(session.client.budget, () => this.#disconnect())
   }
 
@@ -100,10 +107,7 @@ export class Producer {
     const received = receivedOf(payload)
     const bytes = received?.entry.length ?? 0
     const sent = this.#receipts.add(command, bytes + 2 * limits.clientEntryBytes)
-    const onError = (error: unknown) => {
-      this.#isStopped ||= refusalOf(error, this.#library, command.transaction !== undefined) === undefined
-      this.#receipts.settle(sent, { error })
-    }
+    const onError = (error: unknown) => this.#onFailed(sent, error)
     client.charge(topic.name.namespace, bytes)
     this.#steps.run(0, () => {
       try {
@@ -219,13 +223,24 @@ export class Producer {
       after,
       hasRoom,
     }
-    topic.partition.append(encodeEntryBlock(entry, options), limits.confirmTimeoutMs).then(
+    topic.partition.append(encodeEntryBlock(entry, options), limits.confirmTimeoutMs, this.#origin).then(
       (offset) => {
         this.#registration?.flow.onStored(span, entry.length)
         this.#receipts.settle(sent, { offset })
       },
-      (error) => this.#receipts.settle(sent, { error }),
+      (error) => this.#onFailed(sent, error),
     )
+  }
+
+  #onFailed(sent: Sent, error: unknown): void {
+    this.#isStopped ||= this.#mustResend(error, sent.command.transaction !== undefined)
+    this.#receipts.settle(sent, { error })
+  }
+
+  /** Whether the client must send the entry and all later entries again. */
+  #mustResend(error: unknown, isInTransaction: boolean): boolean {
+    const isDuplicate = error instanceof BlockRefused && error.refusal === 'duplicate'
+    return !isDuplicate && refusalOf(error, this.#library, isInTransaction) === undefined
   }
 
   #respond({ producerId, sequenceId, highestSequenceId, transaction }: Command<'send'>, outcome: Outcome): void {

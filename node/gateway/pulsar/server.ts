@@ -29,6 +29,11 @@ export interface PulsarServer extends AsyncDisposable {
  * `InvalidOption` if either is missing, or if a file is invalid. Throws `ListenFailed` if the address is in use.
  */
 export async function servePulsar(options: PulsarOptions): Promise<PulsarServer> {
+  return (await openPulsar(options)).listener.listen()
+}
+
+/** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
+export async function openPulsar(options: PulsarOptions): Promise<{ listener: Listener }> {
   const { peer, listen = '127.0.0.1:6650' } = options
   const broker = brokerOf(peer, 'pulsar')
   const messageBytesMax = messageBytesMaxOf(options.maxMessageBytes)
@@ -41,5 +46,5 @@ export async function servePulsar(options: PulsarOptions): Promise<PulsarServer>
     access,
     converse: (client) => new Connection({ client, broker, logins: access.logins, transactions, messageBytesMax }),
   })
-  return listener.listen()
+  return { listener }
 }

@@ -94,7 +94,7 @@ export async function purgeQueue(call: Call): Promise<object> {
   const reason = 'The permission read also allows purging, unless the peer is strict. Then purging needs configure too.'
   if (!may(user, 'configure', queue.name) && !queues.unmet.tolerate('SQS', 'PurgeQueue', reason))
     requireRight(call, queue.name, 'configure')
-  await queues.purge(queue)
+  await queues.purge(queue, call.signal)
   return {}
 }
 

@@ -273,8 +273,8 @@ export class Queues {
     this.attempts.forgetOld()
   }
 
-  async purge({ name, core }: SqsQueue): Promise<void> {
-    await core.purge()
+  async purge({ name, core }: SqsQueue, client: AbortSignal): Promise<void> {
+    await core.purge({}, () => !client.aborted)
     // A purge makes the queue's deduplication ids reusable.
     this.sends.deleteAll(`${name}/`)
   }

@@ -12,6 +12,8 @@ import type { Peer } from '../../base/types.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
+import { afterBoth } from '../../base/async.ts'
+import { hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
 import type { SnsService } from '../sns/service.ts'
 import { actions, changesSettings } from './actions.ts'
@@ -84,6 +86,7 @@ export async function openSqs({ peer, listen = '127.0.0.1:9324', ...options }: S
     tasks: new MoveTasks(queues),
     bodies: new BodyReader(),
     served,
+    stalls: new Stalls(broker.clock),
     sns: () => (sns ??= import('../sns/service.ts').then(({ SnsService }) => new SnsService(broker, queues))),
   }
   const { server, close: closeServer } = serverFor(
@@ -104,6 +107,7 @@ export async function openSqs({ peer, listen = '127.0.0.1:9324', ...options }: S
     served.close()
     access.close()
     core.tasks.close()
+    core.stalls.close()
     forgetting.cancel()
     await closeServer()
   }
@@ -117,6 +121,7 @@ interface Core extends Pick<Call, 'queues' | 'tasks'> {
   signatures: SignatureReader
   bodies: BodyReader
   served: Served
+  stalls: Stalls
   /** Loads SNS on first use. */
   sns(): Promise<SnsService>
 }
@@ -128,8 +133,10 @@ async function serve(core: Core, request: IncomingMessage, response: ServerRespo
   try {
     if (request.method !== 'POST' && request.method !== 'GET')
       throw new SqsError('UnknownOperationException', 'SQS accepts only GET and POST requests.')
-    await core.queues.view.fresh()
+    const waiting = afterBoth(core.queues.view.fresh(), core.stalls.afterwards())
+    await waiting
     const admitted = { ...(await authenticate(core, request)), requestId, response }
+    if (waiting !== undefined && hasLeft(request)) return
     if (protocol !== json && isForSns(request, admitted.body)) {
       const answered = await answerSns(core, request, admitted)
       ;[protocol, status, body] = [query, answered.status, answered.body]

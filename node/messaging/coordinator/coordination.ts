@@ -16,21 +16,29 @@ import type { TopicName } from '../../base/types.ts'
 import { NamePattern, patternWork } from '../../base/wire/name-pattern.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { coordinatorLog as logName, logTopicOf } from '../../base/wire/topic.ts'
+import { TurnRefused, type Turns } from '../log/access/turns.ts'
 import type { LogEntry } from '../log/catalog/entries.ts'
 import type { LogContext } from '../log/context.ts'
-import type { LeaderCall, Replica } from '../log/contract.ts'
+import type { LeaderCall, Replica, Ticket } from '../log/contract.ts'
 import type { Subscription } from './assigned-group.ts'
 import { Journal } from './journal.ts'
 import { placeOf } from './member.ts'
 import { type CoordinatorRefusal, CoordinatorRefused, refuse } from './refusal.ts'
 import { CoordinatorState, type StateParts } from './state.ts'
+import { subjectsOf } from './subjects.ts'
 import { Handover, handoverCall, isSuperseded, sealKey, Takeover } from './takeover.ts'
 
 export type Operation = Exclude<keyof CoordinatorState, 'tick' | 'adopt' | 'isSaved'>
 export type RequestOf<O extends Operation> = Parameters<CoordinatorState[O]>[0]
 export type AnswerOf<O extends Operation> = Awaited<ReturnType<CoordinatorState[O]>>
 
-type Outcome = { answer: unknown } | { refusal: CoordinatorRefusal }
+type Outcome = { answer: unknown } | { refusal: CoordinatorRefusal } | { isOutdated: true }
+
+interface Asked {
+  readonly operation: Operation
+  readonly request: unknown
+  readonly ticket?: Ticket | undefined
+}
 
 interface Running {
   readonly partition: Replica
@@ -40,7 +48,7 @@ interface Running {
   state?: CoordinatorState | undefined
 }
 
-const operationCall: LeaderCall<{ operation: Operation; request: unknown }, Outcome> = { name: 'coordinate' }
+const operationCall: LeaderCall<Asked, Outcome> = { name: 'coordinate' }
 /**
  * These frequent operations are answered without a commit if nothing has changed. A coordinator that no longer hears a
  * majority must commit for them too, so it stops answering before another voter can replace it.
@@ -71,7 +79,7 @@ export class Coordination {
 
   constructor(logs: LogContext) {
     this.#logs = logs
-    logs.calls.serve(operationCall, (partition, { operation, request }) => this.#run(partition, operation, request))
+    logs.calls.serve(operationCall, (partition, asked) => this.#run(partition, asked))
     const handover = new Handover(() => this.#newPublisher())
     logs.calls.serve(handoverCall, (partition, { from }) => {
       if (!isSuperseded(logs, logs.entries.ofTopic(partition.topic))) return undefined
@@ -103,22 +111,32 @@ export class Coordination {
     return logTopicOf((await this.#creating).id, 0)
   }
 
-  /** Rejects with `CoordinatorRefused`. After `NoMajority`, the operation may still have taken effect. */
+  /**
+   * Rejects with `CoordinatorRefused`. After `NoMajority` or `TurnRefused`, the operation may still have taken effect.
+   * `turns` belongs to the client's connection, if the client may go on through another connection.
+   */
   async ask<O extends Operation>(
     operation: O,
     request: RequestOf<O>,
     timeoutMs: number = limits.coordinatorCallMs,
+    turns?: Turns,
   ): Promise<AnswerOf<O>> {
-    const { calls, steady } = this.#logs
+    const { calls, steady, blocks } = this.#logs
     const topic = await this.open()
     const endsAt = steady.now() + timeoutMs
     // A call can reach the coordinator twice. Starting a producer is the only operation that needs an id to notice
     // that.
     const sent = operation === 'startProducer' ? { requestId: this.#newRequestId(), ...request } : request
-    const asking = calls.ask(topic, operationCall, { operation, request: sent }, timeoutMs)
+    const send = async (ticket?: Ticket) => {
+      const said = await calls.ask(topic, operationCall, { operation, request: sent, ticket }, endsAt - steady.now())
+      if ('isOutdated' in said) throw new TurnRefused()
+      return said
+    }
+    const issue = () => blocks.issue(topic, Math.min(timeoutMs, limits.coordinatorCallMs))
+    const asking = turns && subjectsOf(operation, request).length > 0 ? turns.run(topic, { issue, send }) : send()
     // A coordinator's log is deleted only after another coordinator has taken over.
     const outcome = await asking.catch(expecting('NoLog'))
-    if (outcome === undefined) return this.ask(operation, request, endsAt - steady.now())
+    if (outcome === undefined) return this.ask(operation, request, endsAt - steady.now(), turns)
     return 'refusal' in outcome ? refuse(outcome.refusal) : (outcome.answer as AnswerOf<O>)
   }
 
@@ -156,13 +174,14 @@ export class Coordination {
     return Buffer.from(this.#logs.random.bytes(8)).toString('hex')
   }
 
-  async #run(partition: Replica, operation: Operation, request: unknown): Promise<Outcome | undefined> {
+  async #run(partition: Replica, { operation, request, ticket }: Asked): Promise<Outcome | undefined> {
     if (this.#logs.entries.ofTopic(partition.topic) !== this.#logs.entries.find(logName)) return undefined
     const { journal, loading, takeover } = this.#runningOn(partition)
     const state = await loading
     if (state === undefined || !journal.isCurrent || typeof state[operation] !== 'function') return undefined
     takeover.look()
     if (afterTakeover.includes(operation) && takeover.isAwaited) return undefined
+    if (ticket && !partition.enter(ticket, subjectsOf(operation, request as never))) return { isOutdated: true }
     let outcome: Outcome
     try {
       outcome = { answer: await state[operation](request as never) }

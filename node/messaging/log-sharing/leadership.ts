@@ -136,7 +136,9 @@ export class Leadership {
     const { store, label, roster } = this.require(group)
     const { isTemporary, generation } = store.shared
     // A seek removes all consumers, so a repeated call finds a new generation that nobody has joined.
-    if (generation === by?.generation || !roster.isEmpty) this.requireMember(group, by?.consumer)
+    // At another position, the new generation is from a later seek, which this call must not undo.
+    const isRepeat = generation !== by?.generation && roster.isEmpty && store.progress.next === offset
+    if (!isRepeat) this.requireMember(group, by?.consumer)
     // Without room for the label, only the group's statistics begin again.
     if (!isTemporary) setLabel(this.#partition, group, label)
     await this.#replace(group, ProgressStore.start(this.#partition, group, offset, isTemporary))

@@ -7,10 +7,13 @@ import type { Appender } from './access/appender.ts'
 import type { CheckedLogOptions } from './access/settings.ts'
 import type { LogEntry } from './catalog/entries.ts'
 import type { ReplicaId } from './consensus/replica-id.ts'
+import type { Ticket } from './replica/turn-order.ts'
 import type { LogPart } from './state/log-part.ts'
 import type { Register, Registers } from './state/registers.ts'
 import type { AppendItem, AppendOutcome, RegisterRequest } from './transport/message.ts'
 import type { RegisterAnswer } from './transport/register-requests.ts'
+
+export type { Ticket }
 
 /** Works on any peer. A partition is named by its topic. Waiting for a leader ends with `NoMajority`. */
 export interface ReplicatedLog<R extends Replica = Replica> {
@@ -70,6 +73,8 @@ export interface Replica {
   setRegisters(values: ReadonlyMap<string, Uint8Array>): boolean
   /** Calls `act` when a further commit has proved the leadership and all earlier writes, or never. */
   confirm(act: () => void): void
+  /** Call this before a request that has a ticket takes effect. Returns false if the request needs a new ticket. */
+  enter(ticket: Ticket, subjects: readonly string[]): boolean
   /** Invites another voter to lead, because this leader cannot read its own records. */
   handOver(): void
   /** Removes the records before `offset`, which must be committed. */

@@ -271,6 +271,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       publisher,
       clock,
       isQueue,
+      hasBlocks,
       send: (append) => {
         if (this.isClosed) appender.close(closedError())
         this.appenders.set(publisher, { topic, appender })

@@ -89,7 +89,7 @@ export interface QueueBackend {
   browseAll<T>(codec: Codec, selector: Selector | undefined): AsyncIterable<Message<T>>
   /** Whether any unacknowledged message is wanted. */
   has(isWanted: NonNullable<Browsing['isWanted']>): Promise<boolean>
-  purge(keepInFlight: boolean): Promise<number>
+  purge(keepInFlight: boolean, isWanted?: () => boolean): Promise<number>
   counts(): Promise<Counts & { members: readonly Pick<QueueSummary['members'][number], 'peer'>[] }>
   currentCounts(unsettled: number | undefined): Promise<Pick<Counts, 'ready' | 'inFlight'>>
   readyCount(): Promise<number>
@@ -108,8 +108,8 @@ export interface LogCounts extends Counts, Pick<QueueSummary, 'members'> {
 }
 
 /**
- * The steps of an atomic commit on a queue's leader. `reserve` and `ack` apply to all of their deliveries, or to none if
- * one has ended. `finish` and `release` end the commit's reservations: they acknowledge or requeue the messages.
+ * The steps of an atomic commit on a queue's leader. `reserve` and `ack` apply to all of their deliveries, or to none
+ * if one has ended. `finish` and `release` end the commit's reservations: they acknowledge or requeue the messages.
  */
 export type CommitStep = 'reserve' | 'ack' | 'finish' | 'release'
 

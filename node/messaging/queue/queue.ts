@@ -364,9 +364,9 @@ export class PublicQueue<T> implements Queue<T> {
     return this.backend.browseAll<T>(this.#parts.codec, selector)
   }
 
-  async purge(options: { keepInFlight?: boolean } = {}): Promise<number> {
+  async purge(options: { keepInFlight?: boolean } = {}, isWanted?: () => boolean): Promise<number> {
     checkNames('purge', options)
-    return this.#use((backend) => backend.purge(Boolean(options.keepInFlight)))
+    return this.#use((backend) => backend.purge(Boolean(options.keepInFlight), isWanted))
   }
 
   async redrive(options: RedriveOptions & { to?: string } = {}): Promise<number> {

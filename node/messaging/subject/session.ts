@@ -15,6 +15,8 @@ export interface SessionOptions {
   readonly user?: string | undefined
   /** Throws if the claim may neither continue nor replace the stored session. */
   check?(stored: StoredSession): void
+  /** Asked after each wait. If it returns false, the claim fails, because its client may have connected elsewhere. */
+  readonly isWanted?: (() => boolean) | undefined
   /** If true, the claim takes the id from its current owner. Otherwise the claim fails if the id has an owner. */
   readonly takesOver?: boolean | undefined
   /** If true, the session continues the stored session with this id, if there is one. */

@@ -156,7 +156,8 @@ export class Sessions {
       this.table.barrier.requireReadable()
       const stored = this.table.get(key)?.session
       if (stored !== undefined) options.check?.(stored)
-      if (await this.#isKept(key, options.takesOver === true)) return undefined
+      const isUnwanted = () => options.isWanted?.() === false
+      if (isUnwanted() || (await this.#isKept(key, options.takesOver === true)) || isUnwanted()) return undefined
       this.table.barrier.requireReadable()
       return await this.#begin(namespace, key, options)
     } finally {

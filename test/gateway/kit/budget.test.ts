@@ -41,7 +41,7 @@ function begin() {
       },
       onClosed() {},
     }
-    const connection = new ClientConnection(parts, () => ({
+    const connection = new ClientConnection({ ...parts, stalls: { current: () => undefined } }, () => ({
       onData() {},
       onRoom: () => told.push('room'),
       onForced: () => told.push('forced'),

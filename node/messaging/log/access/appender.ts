@@ -13,7 +13,8 @@ import { type RecordInput, recordSize } from '../../../base/wire/body.ts'
 import { stretchedMs } from '../../../network/host/round-trips.ts'
 import type { Append } from '../contract.ts'
 import type { BlockRefusal } from '../state/producers.ts'
-import type { AppendOutcome, Closure } from '../transport/message.ts'
+import type { AppendOutcome, Closure, Turn } from '../transport/message.ts'
+import { TurnRefused } from './turns.ts'
 
 /** The leader has refused a block, and has not appended it. */
 export class BlockRefused extends Error {
@@ -33,6 +34,8 @@ export interface AppenderOptions {
   readonly clock: Pick<Clock, 'now'>
   /** A queue's records wait for a leader until their timeout. Other records fail when a failover takes too long. */
   readonly isQueue?: boolean
+  /** Blocks come from many producers, which only their tickets tell apart. */
+  readonly hasBlocks?: boolean
   /** Sends records to the leader. Returns false if no leader is reachable or the leader's write queue is full. */
   send(append: Append): boolean
   /** Whether records are still being transmitted to the leader. */
@@ -55,6 +58,7 @@ interface Pending {
    */
   readonly last: number
   readonly isForced: boolean
+  readonly turn: Turn | undefined
   readonly endsAt: number
   readonly timeoutMs: number
   /** How often the record was sent. After the first time, a leader may have appended it. */
@@ -108,13 +112,13 @@ export class Appender {
   }
 
   /** Appends one record and resolves with its offset. Throws `RecordTooLarge` or `QueueFull`. */
-  append(record: Omit<RecordInput, 'time'>, expect: Expect, timeoutMs: number): Promise<number> {
+  append(record: Omit<RecordInput, 'time'>, expect: Expect, timeoutMs: number, turn?: Turn): Promise<number> {
     recordSize(record)
     if (this.#pending.size >= limits.logPendingMax) {
       const message = `${limits.logPendingMax} appends to partition ${this.#options.partition} of log ${this.#options.log} are already pending. Await earlier appends, or use appendMany, which applies back-pressure`
       throw new GrapevineError('QueueFull', message, { limitBytes: limits.publishQueueBytesMax })
     }
-    return this.#enqueue(record, expect, this.#next, timeoutMs)
+    return this.#enqueue(record, { expect, last: this.#next, timeoutMs, turn })
   }
 
   /**
@@ -129,23 +133,20 @@ export class Appender {
       await this.#room.next()
     }
     const last = this.#next + records.length - 1
-    await Promise.all(records.map((record) => this.#enqueue(record, record.expect, last, timeoutMs)))
+    await Promise.all(records.map((record) => this.#enqueue(record, { expect: record.expect, last, timeoutMs })))
   }
 
   /** Appends messages of a queue atomically, and resolves with the first offset. The caller enforces the limits. */
   send(records: readonly RecordInput[], timeoutMs: number, isForced: boolean): Promise<number> {
     const last = this.#next + records.length - 1
-    if (records.length === 1) return this.#enqueue(records[0] as RecordInput, undefined, last, timeoutMs, isForced)
-    const all = records.map((record) => this.#enqueue(record, undefined, last, timeoutMs, isForced))
+    if (records.length === 1) return this.#enqueue(records[0] as RecordInput, { last, timeoutMs, isForced })
+    const all = records.map((record) => this.#enqueue(record, { last, timeoutMs, isForced }))
     return Promise.all(all).then(([first]) => first as number)
   }
 
   #enqueue(
     record: Omit<RecordInput, 'time'>,
-    expect: Expect,
-    last: number,
-    timeoutMs: number,
-    isForced = false,
+    { expect, last, timeoutMs, isForced = false, turn }: Pick<Pending, 'last' | 'timeoutMs'> & Partial<Pending>,
   ): Promise<number> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure.error)
     const now = this.#options.clock.now()
@@ -154,7 +155,18 @@ export class Appender {
     const before = this.#pending.get(this.#next - 1)
     const endsAt = before?.last === last ? before.endsAt : now + timeoutMs
     return new Promise((resolve, reject) => {
-      this.#pending.set(this.#next++, { record, expect, last, isForced, endsAt, timeoutMs, sends: 0, resolve, reject })
+      this.#pending.set(this.#next++, {
+        record,
+        expect,
+        last,
+        isForced,
+        turn,
+        endsAt,
+        timeoutMs,
+        sends: 0,
+        resolve,
+        reject,
+      })
       this.#flushSoon()
     })
   }
@@ -181,7 +193,7 @@ export class Appender {
       if ('offset' in outcome) pending.resolve(outcome.offset)
       else if (isOutOfOrder && (outcome.number < this.#gapsBefore || this.#options.clock.now() < this.#gapsUntil))
         pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
-      else if ('refusal' in outcome) pending.reject(new BlockRefused(outcome.refusal))
+      else if ('refusal' in outcome) pending.reject(errorOf(outcome.refusal))
       else if ('closure' in outcome) pending.reject(this.#closed(pending, outcome.closure))
       else pending.reject(this.#conflict(pending, outcome.conflict))
     }
@@ -207,11 +219,7 @@ export class Appender {
   tick(): void {
     if (this.#pending.size === 0) return
     const [now, before] = [this.#options.clock.now(), this.#pending.size]
-    for (const [number, pending] of this.#pending) {
-      if (now < pending.endsAt) continue
-      this.#pending.delete(number)
-      pending.reject(pending.sends > 0 ? this.#timeout(pending) : this.#options.noMajority())
-    }
+    this.#failOverdue(now)
     if (!this.#options.isQueue && this.#isLeaderless(now)) {
       for (const [number, pending] of this.#pending) {
         if (pending.sends > 0) continue
@@ -237,6 +245,21 @@ export class Appender {
     this.#room.wake()
     for (const { reject } of this.#pending.values()) reject(error)
     this.#pending.clear()
+  }
+
+  /** A sender's later records fail with its overdue record, because they must not be stored in that record's place. */
+  #failOverdue(now: number): void {
+    const stopped = new Set<unknown>()
+    for (const [number, pending] of this.#pending) {
+      // Records with another timeout are from another sender, or from a sender that accepts their separate outcomes.
+      const sender = this.#options.hasBlocks ? (pending.turn?.ticket ?? pending) : pending.timeoutMs
+      const isOverdue = now >= pending.endsAt
+      if (!isOverdue && !stopped.has(sender)) continue
+      stopped.add(sender)
+      this.#pending.delete(number)
+      const reason = isOverdue ? undefined : 'did not commit an earlier record in time'
+      pending.reject(pending.sends > 0 ? this.#timeout(pending, reason) : this.#options.noMajority())
+    }
   }
 
   #flushSoon(): void {
@@ -278,7 +301,7 @@ export class Appender {
     for (let number = first, last = 0; number < this.#next; number++) {
       const pending = this.#pending.get(number)
       if (pending === undefined) continue
-      const { record, expect, isForced } = pending
+      const { record, expect, isForced, turn } = pending
       bytes += recordSize(record)
       const together = number > last ? pending.last - number + 1 : 0
       const isFull = bytes > limits.batchBytesMax || items.length >= partMax
@@ -292,6 +315,7 @@ export class Appender {
         ...(expect !== undefined && { expect }),
         ...(together > 1 && { together }),
         ...(isForced && { isForced }),
+        ...(turn && { turn }),
       })
     }
     return items
@@ -357,6 +381,10 @@ export class Appender {
     const message = `${what} ${reason}. The record may still be committed later`
     return new GrapevineError('ConfirmTimeout', message, { wanted: 0, copies: 0, timeoutMs, feed: '', seq: 0 })
   }
+}
+
+function errorOf(refusal: BlockRefusal | 'outdated'): Error {
+  return refusal === 'outdated' ? new TurnRefused() : new BlockRefused(refusal)
 }
 
 export function noMajority(log: string, partition: number, missing: PeerId[], voters: number): Error {

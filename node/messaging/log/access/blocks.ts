@@ -10,8 +10,10 @@ import { isMajority } from '../consensus/majority.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { LeaderCall } from '../contract.ts'
 import type { Partition } from '../replica/partition.ts'
+import type { Ticket } from '../replica/turn-order.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { ProducerState } from '../state/producers.ts'
+import type { Turn } from '../transport/message.ts'
 import { type Appender, BlockRefused } from './appender.ts'
 import { BlockPrefetch } from './block-prefetch.ts'
 import {
@@ -23,10 +25,23 @@ import {
   readBlocks,
   type TimedOffset,
 } from './block-reads.ts'
+import type { Issued, Turns } from './turns.ts'
 
 type Awaited = Pick<BlockQuery, 'offset' | 'isStableOnly'> & { readonly ms: number }
 
-const boundsCall: LeaderCall<{ isConfirmed: boolean }, Bounds> = { name: 'bounds' }
+/** The connection through which a block has come, and the producer whose connections the leader orders. */
+export interface BlockOrigin {
+  readonly turns: Turns
+  readonly subject: string
+}
+
+/** Also issues tickets, because a leader of an earlier release would never answer a new call. */
+const boundsCall: LeaderCall<
+  { isConfirmed: boolean; wantsTicket?: boolean },
+  Bounds & { ticket?: Ticket | undefined }
+> = {
+  name: 'bounds',
+}
 const readCall: LeaderCall<BlockQuery, BlockRange> = { name: 'read' }
 const waitCall: LeaderCall<Awaited, object> = { name: 'wait' }
 const findCall: LeaderCall<{ time: number | 'latest' }, Bounds & { found: TimedOffset | null }> = { name: 'find' }
@@ -43,10 +58,10 @@ export class Blocks {
     this.#logs = logs
     this.#prefetch = new BlockPrefetch(logs.clock)
     const { calls } = logs
-    calls.serve(boundsCall, async (partition, { isConfirmed }) => {
+    calls.serve(boundsCall, async (partition, { isConfirmed, wantsTicket }) => {
       const isSteady = (voter: ReplicaId) => voter === logs.me || logs.remotes?.isSteady(peerOf(voter)) === true
       await this.#asLeader(partition, isConfirmed || !isMajority(partition.voters, isSteady))
-      return boundsOf(partition)
+      return { ...boundsOf(partition), ...(wantsTicket && { ticket: partition.issueTicket() }) }
     })
     calls.serve(readCall, async (partition, query) => {
       await this.#asLeader(partition)
@@ -75,18 +90,33 @@ export class Blocks {
 
   /**
    * Appends a block atomically, and resolves with its first offset. Blocks are appended in the order of the calls.
-   * Rejects with `BlockRefused`, or with the errors of `Log.append`.
+   * Rejects with `BlockRefused`, `TurnRefused`, or with the errors of `Log.append`.
    */
-  async append(topic: TopicName, block: Uint8Array, timeoutMs: number): Promise<number> {
+  async append(topic: TopicName, block: Uint8Array, timeoutMs: number, origin?: BlockOrigin): Promise<number> {
     const leader = this.#logs.partition(topic)?.isLeading ? undefined : this.#logs.leaderOf(topic)
     if (leader !== undefined && this.#logs.remotes?.isOutdated(leader)) throw new BlockRefused('old-voter')
+    if (origin === undefined) return this.#append(topic, block, timeoutMs)
+    return origin.turns.run(topic, {
+      issue: () => this.issue(topic, Math.min(timeoutMs, limits.coordinatorCallMs)),
+      send: async (ticket) => this.#append(topic, block, timeoutMs, { ticket, subject: origin.subject }),
+    })
+  }
+
+  /** Asks the leader for a ticket. A leader of an earlier release checks none, so its ticket is valid in no term. */
+  async issue(topic: TopicName, timeoutMs: number): Promise<Issued> {
+    const asked = { isConfirmed: false, wantsTicket: true }
+    const { ticket = { term: 0, count: 0 }, end } = await this.#logs.calls.ask(topic, boundsCall, asked, timeoutMs)
+    return { ticket, isEmpty: end === 0 }
+  }
+
+  #append(topic: TopicName, block: Uint8Array, timeoutMs: number, turn?: Turn): Promise<number> {
     let appender = this.#appenders.get(topic)
     if (appender === undefined) {
       const name = this.#logs.entries.ofTopic(topic)?.name ?? topic
       appender = this.#logs.appender(name, partitionOf(topic), topic, { hasBlocks: true })
       this.#appenders.set(topic, appender)
     }
-    return appender.append({ value: block }, undefined, timeoutMs)
+    return appender.append({ value: block }, undefined, timeoutMs, turn)
   }
 
   /** Returns the leader's bounds. With `isConfirmed`, a majority confirms that no other replica has taken over. */

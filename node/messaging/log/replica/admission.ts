@@ -17,6 +17,8 @@ export type Blockage = 'refuse' | 'hold' | 'disk'
 export interface Verdict {
   readonly admitted: Append
   readonly refused: readonly { readonly number: number; readonly closure: Closure }[]
+  /** The subjects of the refused records. Their later records must not pass if the blockage ends meanwhile. */
+  readonly stopped?: readonly string[]
 }
 
 export class Admission {
@@ -42,7 +44,8 @@ export class Admission {
     const admitted = { ...append, items: items.filter(passes) }
     const others = items.filter((item) => !passes(item))
     const closure = isTerminated ? 'terminated' : blockage === 'refuse' ? 'backlog' : blockage === 'disk' && blockage
-    if (closure) return { admitted, refused: others.map(({ number }) => ({ number, closure })) }
+    const stopped = others.flatMap(({ turn }) => turn?.subject ?? [])
+    if (closure) return { admitted, refused: others.map(({ number }) => ({ number, closure })), stopped }
     if (others.length > 0) this.#held.add(publisher)
     return { admitted, refused: [] }
   }

@@ -37,6 +37,7 @@ import { describeBlock, type StoredChain } from '../state/stored-chain.ts'
 import { writerEpochIn, writerEpochRegister } from '../state/writer-epoch.ts'
 import type { AppendOutcome, RegisterRequest } from '../transport/message.ts'
 import type { PartitionOptions } from './partition.ts'
+import { TurnOrder } from './turn-order.ts'
 
 type Item = Append['items'][number]
 
@@ -128,6 +129,7 @@ export class Lead {
   #isOver = false
   /** The standbys are replicas that do not vote. While a standby is connected, a commit also waits for it. */
   standbys: readonly ReplicaId[] = []
+  readonly turns = new TurnOrder()
 
   constructor(options: LeadOptions) {
     this.#options = options
@@ -267,12 +269,16 @@ export class Lead {
   }
 
   #appendBlock(append: Append, item: Item, onOutcomes: OnOutcomes): void {
-    const { number, record } = item
+    const { number, record, turn } = item
     const isInTurn = this.#takeTurn(append, number, number)
     if (this.#answerIfKnown(append, item, onOutcomes)) return
     const { stored, readsBlocks, isRecreated } = this.#options
+    const { voters, before, term } = this.#opening as Opening
+    if (turn !== undefined && !this.turns.enter(term, turn.ticket, [turn.subject])) {
+      this.confirm(() => onOutcomes([{ number, refusal: 'outdated' }]))
+      return
+    }
     const block = describeBlock(record.value, stored.hasKeyIndex)
-    const { voters, before } = this.#opening as Opening
     const counted = [...voters, ...(this.isOpeningCommitted ? this.standbys : before)]
     const verdict =
       stored.hasBlocks || counted.every(readsBlocks)

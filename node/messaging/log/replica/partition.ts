@@ -37,6 +37,7 @@ import { Admission, type Blockage } from './admission.ts'
 import { Lead } from './lead.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { Loader } from './loader.ts'
+import type { Ticket } from './turn-order.ts'
 
 export type { Promised }
 
@@ -336,6 +337,7 @@ export class Partition implements Replica {
     if (this.#lead?.hasRoom !== true) return false
     const verdict = this.#admission.judge(append, this.stored, this.#blockage)
     this.#lead.append(verdict?.admitted ?? append, onOutcomes)
+    for (const subject of verdict?.stopped ?? []) this.#lead.turns.revoke(subject)
     // The refusal may be based on uncommitted changes, or on the outdated log of a leader that has been replaced.
     if (verdict?.refused.length) this.#lead.confirm(() => onOutcomes([...verdict.refused]))
     if (source !== undefined) this.#duties.sources.add(source, append.items.length)
@@ -352,6 +354,14 @@ export class Partition implements Replica {
     if (this.#lead?.hasRoom !== true) return false
     this.#lead.setRegisters(values)
     return true
+  }
+
+  issueTicket(): Ticket | undefined {
+    return this.#lead?.turns.issue(this.#lead.opening?.term ?? 0)
+  }
+
+  enter(ticket: Ticket, subjects: readonly string[]): boolean {
+    return this.#lead?.turns.enter(this.#lead.opening?.term ?? 0, ticket, subjects) === true
   }
 
   get leadership(): object | undefined {

@@ -9,6 +9,7 @@ import { MessageReader, MessageWriter } from '../../../base/wire/protobuf.ts'
 import { readTopic } from '../../../base/wire/topic.ts'
 import type { Position } from '../consensus/position.ts'
 import { type ReplicaId, readReplicaId } from '../consensus/replica-id.ts'
+import type { Ticket } from '../replica/turn-order.ts'
 import { type BlockRefusal, blockRefusals } from '../state/producers.ts'
 import type { Register } from '../state/registers.ts'
 import type { PartitionView } from './views.ts'
@@ -41,6 +42,13 @@ export interface AppendItem {
   readonly together?: number
   /** If set, a queue takes the record even above its length limit. */
   readonly isForced?: boolean
+  /** Set for a block whose producer's connections the leader orders. Older versions ignore the field. */
+  readonly turn?: Turn
+}
+
+export interface Turn {
+  readonly ticket: Ticket
+  readonly subject: string
 }
 
 /**
@@ -52,7 +60,7 @@ export interface AppendItem {
 export type AppendOutcome =
   | { readonly number: number; readonly offset: number }
   | { readonly number: number; readonly conflict: number | null }
-  | { readonly number: number; readonly refusal: BlockRefusal }
+  | { readonly number: number; readonly refusal: BlockRefusal | 'outdated' }
   | { readonly number: number; readonly closure: Closure }
 
 /** Why a leader accepts no records at all. See `admission.ts`. */
@@ -385,10 +393,11 @@ const [anything, nothing, firstOffset] = [0, 1, 2]
 
 function encodeRequest({ publisher, floor, body, items }: AppendRequest): Uint8Array {
   const out = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex')).int(2, floor)
-  for (const { number, expect, together, isForced } of items) {
+  for (const { number, expect, together, isForced, turn } of items) {
     const code = expect === undefined ? anything : expect === null ? nothing : expect + firstOffset
     const item = new MessageWriter().int(1, number).int(2, code)
     if (isForced) item.bool(4, true)
+    if (turn !== undefined) item.bytes(5, encodeTurn(turn))
     out.bytes(3, (together === undefined ? item : item.int(3, together)).finish())
   }
   return out.bytes(4, body).finish()
@@ -400,10 +409,24 @@ function decodeRequest(m: MessageReader): AppendRequest {
     const [number, code] = [item.int(1), item.int(2)]
     const read = code === anything ? { number } : { number, expect: code === nothing ? null : code - firstOffset }
     const grouped = item.has(3) ? { ...read, together: item.int(3) } : read
+    if (item.has(5)) return { ...grouped, turn: decodeTurn(item.bytes(5)) }
     return item.bool(4) ? { ...grouped, isForced: true } : grouped
   })
   return { publisher: readPublisher(m), floor: m.int(2), body: m.bytes(4), items }
 }
+
+function encodeTurn({ ticket: { term, count }, subject }: Turn): Uint8Array {
+  return new MessageWriter().int(1, term).int(2, count).text(3, subject).finish()
+}
+
+function decodeTurn(bytes: Uint8Array): Turn {
+  const m = new MessageReader(bytes)
+  if (bytes.length > limits.keyBytesMax) throw new WireError('the ticket of a block is too long')
+  return { ticket: { term: m.int(1), count: m.int(2) }, subject: m.text(3) }
+}
+
+/** Only a peer that sends tickets gets the last refusal. */
+const refusals = [...blockRefusals, 'outdated'] as const
 
 function encodeOutcome(outcome: AppendOutcome): Uint8Array {
   const out = new MessageWriter().int(1, outcome.number)
@@ -414,7 +437,7 @@ function encodeOutcome(outcome: AppendOutcome): Uint8Array {
       .int(3, nothing)
       .int(9, closures.indexOf(outcome.closure) + 1)
       .finish()
-  if ('refusal' in outcome) return out.int(4, blockRefusals.indexOf(outcome.refusal)).finish()
+  if ('refusal' in outcome) return out.int(4, refusals.indexOf(outcome.refusal)).finish()
   return out.int(3, outcome.conflict === null ? nothing : outcome.conflict + firstOffset).finish()
 }
 
@@ -422,7 +445,7 @@ function decodeOutcome(bytes: Uint8Array): AppendOutcome {
   const m = new MessageReader(bytes)
   const number = m.int(1)
   if (m.has(9)) return { number, closure: closures[m.int(9) - 1] ?? 'backlog' }
-  if (m.has(4)) return { number, refusal: blockRefusals[m.int(4)] ?? 'old-voter' }
+  if (m.has(4)) return { number, refusal: refusals[m.int(4)] ?? 'old-voter' }
   if (!m.has(3)) return { number, offset: m.int(2) }
   const code = m.int(3)
   return { number, conflict: code === nothing ? null : code - firstOffset }

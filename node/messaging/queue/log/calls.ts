@@ -122,6 +122,13 @@ export interface Counted {
   /** The number of messages in flight on each peer that has a consumer or holds a message. */
   readonly peers: readonly (readonly [PeerId, number])[]
   readonly isMigrating: boolean
+  /** The offset of the next message. Missing during a migration, and from a leader of an earlier release. */
+  readonly end?: number | undefined
+}
+
+export interface PurgeRequest extends Pick<Counted, 'end'> {
+  readonly id: Holder
+  readonly keepInFlight: boolean
 }
 
 export const takeCall: LeaderCall<TakeRequest, Taken> = { name: 'queue-take' }
@@ -137,6 +144,6 @@ export const browseCall: LeaderCall<{ from: number; max: number }, Messages & { 
 }
 /** Reads one message, even if it is finished. */
 export const messageCall: LeaderCall<{ offset: number }, Messages> = { name: 'queue-message' }
-export const purgeCall: LeaderCall<{ id: Holder; keepInFlight: boolean }, { removed: number }> = { name: 'queue-purge' }
+export const purgeCall: LeaderCall<PurgeRequest, { removed: number }> = { name: 'queue-purge' }
 /** Announces a reader of the queue's topic. With `awaitsCopies`, the response waits until the topic is up to `end`. */
 export const readCall: LeaderCall<{ awaitsCopies: boolean }, { end: number }> = { name: 'queue-read' }

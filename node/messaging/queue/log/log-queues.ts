@@ -209,8 +209,8 @@ export class LogQueues implements LogEngine {
       return { end: leader.committedEnd, ...(await leader.reader.pack(offsets.take(max))).messages }
     })
     this.#serve(calls.messageCall, async ({ reader }, { offset }) => (await reader.pack([offset])).messages)
-    this.#serve(calls.purgeCall, async (leader, { id, keepInFlight }) =>
-      leader.isServing ? { removed: await leader.purge(id, keepInFlight) } : undefined,
+    this.#serve(calls.purgeCall, async (leader, request) =>
+      leader.isServing ? { removed: await leader.purge(request) } : undefined,
     )
     this.#serve(calls.readCall, async ({ mirror }, { awaitsCopies }) => ({ end: await mirror.onReader(awaitsCopies) }))
   }

@@ -234,14 +234,17 @@ export class LogQueue implements LogBackend {
     return (await this.browse({ codec: codecOf('bytes'), max: 1, isWanted })).length > 0
   }
 
-  async purge(keepInFlight: boolean): Promise<number> {
+  /** Names the messages first, so that a purge which is held up removes none that arrive after its client has left. */
+  async purge(keepInFlight: boolean, isWanted?: () => boolean): Promise<number> {
     await this.settler.done()
-    return (await this.ask(calls.purgeCall, { id: this.holderOf(), keepInFlight })).removed
+    const { end } = await this.ask(calls.countCall, {})
+    if (isWanted?.() === false) return 0
+    return (await this.ask(calls.purgeCall, { id: this.holderOf(), keepInFlight, end })).removed
   }
 
   async counts(timeoutMs?: number): Promise<LogCounts> {
     if (timeoutMs === undefined) await this.settler.done()
-    const { dying, peers, ...counts } = await this.ask(calls.countCall, {}, timeoutMs)
+    const { dying, peers, end: _, ...counts } = await this.ask(calls.countCall, {}, timeoutMs)
     const records = counts.ready + counts.inFlight + counts.delayed + dying
     const members = peers.map(([peer, inFlight]) => ({ peer, inFlight, slots: 0, silentMs: 0 }))
     return { ...counts, dying, delayed: counts.delayed + dying, records, members }

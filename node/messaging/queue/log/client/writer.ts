@@ -88,12 +88,23 @@ export class LogWriter implements RecordWriter {
       const write = this.#waiting[this.#first++] as Write
       this.#appender.send(write.records, write.sink.timeoutMs, write.isForced).then(
         (offset) => this.#onCommitted(write, offset),
-        (error) => this.#onFailed(write, error),
+        (error) => this.#onLost(write, error),
       )
     }
     if (2 * this.#first < this.#waiting.length) return
     this.#waiting = this.#waiting.slice(this.#first)
     this.#first = 0
+  }
+
+  /** The writes that wait behind an overdue write fail with it, as they would in the appender. */
+  #onLost(write: Write, error: unknown): void {
+    const isOverdue = isError(error, 'ConfirmTimeout') || isError(error, 'NoMajority')
+    const waiting = isOverdue ? this.#waiting.splice(this.#first) : []
+    const { behind = [], others = [] } = Object.groupBy(waiting, ({ sink }) =>
+      sink.timeoutMs === write.sink.timeoutMs ? 'behind' : 'others',
+    )
+    for (const each of others) this.#waiting.push(each)
+    for (const each of [write, ...behind]) this.#onFailed(each, error)
   }
 
   #onCommitted(write: Write, offset: number): void {

@@ -22,8 +22,8 @@ import type { Rules } from '../../rules.ts'
 import {
   type Counted,
   decodeAct,
-  type Holder,
   type Lost,
+  type PurgeRequest,
   processOf,
   type Settled,
   type SettleRequest,
@@ -188,19 +188,20 @@ export class QueueLeader {
       peers.set(peer, (peers.get(peer) ?? 0) + (held.get(holder)?.size ?? 0))
     }
     const { lent: inFlight, ...others } = index.counts
-    return { ...others, inFlight, peers: [...peers], isMigrating: this.isMigrating }
+    const { isMigrating } = this
+    return { ...others, inFlight, peers: [...peers], isMigrating, end: isMigrating ? undefined : this.partition.end }
   }
 
-  async purge(id: Holder, keepInFlight: boolean): Promise<number> {
+  async purge({ id, keepInFlight, end = this.partition.end }: PurgeRequest): Promise<number> {
     const { state } = this
     const { purges = [] } = state.facts
     const purge = () => {
       const before = state.index.size
-      for (const offset of state.index.offsets())
+      for (const offset of state.index.offsets().filter((at) => at < end))
         if (keepInFlight ? state.index.standingOf(offset) !== 'lent' : !this.loans.isReserved(offset))
           state.finish(offset)
-      const done = { id, end: this.partition.end, removed: before - state.index.size }
-      this.sends.ids.clear()
+      const done = { id, end: Math.max(end, state.purgedEnd), removed: before - state.index.size }
+      this.sends.ids.forgetBefore(end)
       state.learn({ purges: [...purges, done].slice(-purgesKept) })
       return done
     }

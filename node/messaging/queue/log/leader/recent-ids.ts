@@ -38,8 +38,8 @@ export class RecentIds {
     }
   }
 
-  clear(): void {
-    this.#sent.clear()
+  forgetBefore(end: number): void {
+    for (const [key, { offset }] of this.#sent) if (offset < end) this.#sent.delete(key)
   }
 }
 
