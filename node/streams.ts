@@ -4,8 +4,8 @@
  */
 
 export { blockHeaderOf, encodeBlock, recordsOfBlock } from './base/wire/block.ts'
-export type { MeshUsers } from './broker/users.ts'
 export { encodeEntry, messagesOf } from './base/wire/pulsar-entry.ts'
+export type { MeshUsers } from './broker/users.ts'
 export { ByteReader, ByteWriter } from './gateway/amqp091/bytes.ts'
 export { type Method, readMethod, readProperties, writeMethod, writeProperties } from './gateway/amqp091/codec.ts'
 export { FrameReader, frameTypes, writeFrame } from './gateway/amqp091/frames.ts'

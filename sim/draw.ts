@@ -69,8 +69,10 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
     isFirstDraw || isMixed || !workload.gateways
       ? []
       : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
+  const mayUseLog = kinds.includes('commits') && !kinds.includes('selectors') && !isFirstDraw && !isMixed
+  if (mayUseLog && names.length >= 3 && new Rng(`${seed}/orders`).chance(0.5)) workload.hasOrdersOnLog = true
   // Quorum and FIFO queues promise a majority only in a cluster of three members.
-  if (cuts.length > 0 && peers.filter(({ role }) => role !== 'guest').length < 3)
+  if ((cuts.length > 0 || workload.hasOrdersOnLog) && peers.filter(({ role }) => role !== 'guest').length < 3)
     for (const peer of peers) delete peer.role
   const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   if (wish.faults !== 'none' && (wish.faults?.includes('partition') ?? true)) drawn.push(...cuts)
@@ -79,7 +81,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
   const isAllowed = ({ kind }: FaultEvent) =>
     kind !== 'rollback' ||
-    ((workload.logs ?? workload.names ?? workload.kafka ?? workload.metadata) === undefined &&
+    ((workload.logs ?? workload.names ?? workload.kafka ?? workload.metadata ?? workload.pulsar) === undefined &&
+      !workload.hasOrdersOnLog &&
       !kinds.includes('sharing'))
   const timeline = [...faults, ...drawLapses(seed, workload, span)].filter(isAllowed).sort((a, b) => a.at - b.at)
   // With `expectPeers`, peers must agree even if faults hit during startup, so move the first two faults there.
@@ -87,7 +90,7 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const blackout = wish.faults !== 'none' && random.chance(0.6)
   const shared = sharing.some((kind) => kinds.includes(kind))
   const strain =
-    kinds.includes('log') || kinds.includes('kafka') || kinds.includes('sharing')
+    kinds.includes('log') || kinds.includes('kafka') || kinds.includes('sharing') || kinds.includes('pulsar')
       ? drawLeases(new Rng(`${seed}/leases`), kinds.includes('kafka'))
       : shared
         ? drawStrain(new Rng(`${seed}/strain`))

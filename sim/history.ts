@@ -16,6 +16,7 @@ import { LogHistory } from './workload/log/history.ts'
 import { MetadataHistory } from './workload/metadata/history.ts'
 import { MqttHistory } from './workload/mqtt/history.ts'
 import { NameHistory } from './workload/name/history.ts'
+import { PulsarHistory } from './workload/pulsar/history.ts'
 import { RequestHistory } from './workload/request/history.ts'
 import { WorkHistory } from './workload/work/history.ts'
 
@@ -153,6 +154,7 @@ export class History {
   readonly work = new WorkHistory()
   readonly kafka: KafkaHistory
   readonly mqtt = new MqttHistory()
+  readonly pulsar = new PulsarHistory()
   readonly disks = new DiskHistory()
   /** The partitions of all logs, by their internal topics. */
   readonly partitions = new Map<string, StoredPartition>()

@@ -7,6 +7,7 @@ import type { GroupType, limits } from '../node/index.ts'
 import type { FaultEvent, FaultKind } from './fault/kinds.ts'
 import type { KafkaPlan } from './workload/kafka/draw.ts'
 import type { MqttPlan } from './workload/mqtt/draw.ts'
+import type { PulsarPlan } from './workload/pulsar/draw.ts'
 import type { LinkQuality } from './world/network.ts'
 
 /** A peer of a plan, and its machine. */
@@ -50,6 +51,7 @@ export const workloadKinds = [
   'sharing',
   'rebalance',
   'metadata',
+  'pulsar',
 ] as const
 /** One of `workloadKinds`. */
 export type WorkloadKind = (typeof workloadKinds)[number]
@@ -230,6 +232,9 @@ export interface WorkloadPlan {
   mqtt?: MqttPlan
   /** Without `production`, the servers run with `neverAlone`. */
   metadata?: { production: boolean }
+  pulsar?: PulsarPlan
+  /** Whether the queue from which the `commits` workload takes its orders is on a log. */
+  hasOrdersOnLog?: boolean
 }
 
 /** AMQP and SQS clients. All queues share one dead-letter queue, which a client on the peer `deadReader` consumes. */

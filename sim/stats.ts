@@ -56,17 +56,21 @@ export function statsOf({ plan, history }: Evidence, lost: number, copies: Copie
   const { orders } = history.work
   const messages = [...history.gateways.messages, ...orders.map((order) => ({ ...order, deaths: [] }))]
   const { records, scans } = history.kafka
-  const { mqtt } = history
+  const { mqtt, pulsar } = history
   const first = copies.histogram.reduce((sum, count) => sum + count, 0)
   return {
     peers: plan.peers.length,
-    published: history.publications.length + messages.length + records.length + mqtt.messages.length,
+    published:
+      history.publications.length + messages.length + records.length + mqtt.messages.length + pulsar.messages.length,
     confirmed:
       history.publications.filter(isStored).length +
-      [...messages, ...mqtt.messages, ...records].filter(({ confirmedAt }) => confirmedAt !== undefined).length,
+      [...messages, ...mqtt.messages, ...pulsar.messages, ...records].filter(
+        ({ confirmedAt }) => confirmedAt !== undefined,
+      ).length,
     delivered:
       delivered +
       messages.filter(({ isDone, deaths }) => isDone || deaths.length > 0).length +
+      pulsar.entries.size +
       mqtt.clients.reduce((sum, { received }) => sum + received.size, 0) +
       scans.reduce((sum, { offsets }) => sum + offsets.size, 0),
     lost,

@@ -26,6 +26,7 @@ import { Metadata } from './metadata.ts'
 import { Mqtt } from './mqtt.ts'
 import { Named } from './named.ts'
 import { Ordered } from './ordered.ts'
+import { Pulsar } from './pulsar.ts'
 import { Repaired } from './repaired.ts'
 import { Answered } from './request.ts'
 import { Sharing } from './sharing.ts'
@@ -76,6 +77,7 @@ export class Judges {
       ['G9', new Ordered(evidence)],
       ['G9', new Named(evidence)],
       ['G9', new Kafka(evidence)],
+      ['G9', new Pulsar(evidence)],
       ['G10', new Metadata(evidence)],
       ['deletion', this.#deleted],
     ]

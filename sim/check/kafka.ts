@@ -115,7 +115,10 @@ export class Kafka implements Judge {
       const found = own.find((commit) => commit.offset === offset)
       const text = `${group} had the offset ${offset} in ${partition.name} at ${Math.round(at)} ms`
       if (found === undefined && offset !== -1) return { at, partition, text: `${text}, which it never committed` }
-      const later = own.find((commit) => commit.at > (found ? confirmedAt(found) : -1) && confirmedAt(commit) < at)
+      const follows = (commit: OffsetCommit) =>
+        commit.at > (found ? confirmedAt(found) : -1) ||
+        (commit.member !== undefined && commit.member === found?.member && commit.offset > offset)
+      const later = own.find((commit) => follows(commit) && confirmedAt(commit) < at)
       return later === undefined
         ? []
         : { at, partition, transaction: later.transaction, text: `${text}, but had committed ${later.offset} since` }

@@ -9,6 +9,7 @@ import { isWanted } from '../workload/work/selectors.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { type Confirmation, copiesCoverage, earlyConfirmations, excuseOfLoss, lossOf } from './durability.ts'
 import { type Evidence, type Judge, type Recorded, some, type Violation } from './judge.ts'
+import { lostAt } from './majority.ts'
 
 const journal = '$commits'
 
@@ -33,7 +34,12 @@ export class Work implements Judge {
   verdict(): Violation[] {
     const { commits, wrongs } = this.#evidence.history.work
     const refused = commits.filter(({ outcome, received }) => outcome === 'refused' && received.size > 0)
-    const texts = [...wrongs, ...refused.map((each) => `${nameOf(each)} was refused, but has sent`), ...this.#doubled()]
+    const texts = [
+      ...wrongs,
+      ...refused.map((each) => `${nameOf(each)} was refused, but has sent`),
+      ...this.#doubled(),
+      ...this.#doubledOnLog(),
+    ]
     return [
       ...earlyConfirmations(this.#evidence, confirmedOrders(this.#evidence).map(confirmationOf)),
       ...earlyConfirmations(this.#evidence, this.#confirmedCommits()),
@@ -79,6 +85,20 @@ export class Work implements Judge {
     return (
       excuseOfLoss(this.#evidence, confirmationOf(order)) ?? commits.map((each) => this.#whyTorn(each)).find(Boolean)
     )
+  }
+
+  /** No fault lets two commits take one message of a queue on a log, while the log keeps a majority of its data. */
+  #doubledOnLog(): string[] {
+    const { plan, history } = this.#evidence
+    const isLost = (log: string) => lostAt(this.#evidence, log) <= history.now
+    if (!plan.workload.hasOrdersOnLog || history.gateways.queuesOnLogs.keys().some(isLost)) return []
+    const happened = history.work.commits.filter((commit) => commit.input !== undefined && hasHappened(commit))
+    return [...Map.groupBy(happened, ({ input }) => input)]
+      .filter(([, its]) => its.length > 1)
+      .map(
+        ([input, its]) =>
+          `order ${input} of a queue on a log was taken twice: by the commits ${its.map(({ id }) => id).join(' and ')}`,
+      )
   }
 
   /** After the faults, each order is processed once, and each message of a commit is stored once. */

@@ -39,7 +39,7 @@ export const topicWorkloads = [
   'selectors',
   'commits',
 ] as const
-export const logWorkloads = ['log', 'names', 'kafka', 'sharing'] as const
+export const logWorkloads = ['log', 'names', 'kafka', 'sharing', 'pulsar'] as const
 
 function forEachOf(workloads: readonly Mutant['workload'][], mutant: Mutant): Mutant[] {
   return workloads.map((workload) => ({ ...mutant, name: `${mutant.name}-in-${workload}`, workload }))

@@ -6,6 +6,7 @@ import { kafkaMutants } from './kafka.ts'
 import { metadataMutants } from './metadata.ts'
 import type { Mutant } from './mutant.ts'
 import { nameMutants } from './names.ts'
+import { outdatedMutants } from './outdated.ts'
 import { queueMutants } from './queue.ts'
 import { registryMutants } from './registry.ts'
 import { sharingMutants } from './sharing.ts'
@@ -28,4 +29,5 @@ export const mutants: readonly Mutant[] = [
   ...kafkaMutants,
   ...sharingMutants,
   ...stateMutants,
+  ...outdatedMutants,
 ]

@@ -32,6 +32,7 @@ export type RunKind =
   | 'selectors'
   | 'commits'
   | 'metadata'
+  | 'pulsar'
   | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {

@@ -8,6 +8,7 @@ import { drawGroups } from './group/draw.ts'
 import { drawKafka } from './kafka/draw.ts'
 import { drawLog } from './log/draw.ts'
 import { drawMqtt } from './mqtt/draw.ts'
+import { drawPulsar } from './pulsar/draw.ts'
 import { drawQueue } from './queue/draw.ts'
 import { drawRequests } from './request/draw.ts'
 
@@ -168,6 +169,9 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   },
   metadata: ({ seed, plan }) => {
     plan.metadata = { production: new Rng(`${seed}/metadata`).chance(0.7) }
+  },
+  pulsar: ({ seed, plan }) => {
+    plan.pulsar = drawPulsar(new Rng(`${seed}/pulsar`))
   },
   names: ({ seed, plan }) => {
     const random = new Rng(`${seed}/names`)

@@ -21,6 +21,7 @@ import { MqttClients } from './mqtt/clients.ts'
 import { Namer } from './name/namer.ts'
 import { Publisher } from './pubsub/publisher.ts'
 import { Reader, type ReadFrom } from './pubsub/reader.ts'
+import { PulsarClients } from './pulsar/clients.ts'
 import { Asker } from './request/asker.ts'
 import { Responder } from './request/responder.ts'
 import type { Stage, StagePeer } from './stage.ts'
@@ -41,6 +42,7 @@ export class Workload {
   readonly #logWriters: LogWriter[]
   readonly #kafka: KafkaClients | undefined
   readonly #mqtt: MqttClients | undefined
+  readonly #pulsar: PulsarClients | undefined
   /** All readers share one payload checker and its cache, because most readers receive the same records. */
   readonly #check: PayloadCheck
 
@@ -77,6 +79,7 @@ export class Workload {
     )
     this.#kafka = plan.workload.kafka && new KafkaClients(stage.history, plan, plan.workload.kafka)
     this.#mqtt = plan.workload.mqtt && new MqttClients(stage.history, plan, plan.workload.mqtt)
+    this.#pulsar = plan.workload.pulsar && new PulsarClients(stage.history, plan, plan.workload.pulsar)
     stage.onUp((peer) => this.#onUp(peer))
   }
 
@@ -107,6 +110,7 @@ export class Workload {
       background(runClients(this.#stage, this.#plan, gateways, peer))
     if (peer instanceof SimPeer) background(this.#kafka?.onUp(peer))
     if (peer instanceof SimPeer) background(this.#mqtt?.onUp(peer))
+    if (peer instanceof SimPeer) background(this.#pulsar?.onUp(peer))
     for (const each of [...this.#responders, ...this.#askers])
       if (each.options.plan.peer === peer.name) background(each.run(peer))
   }

@@ -27,6 +27,7 @@ const runs: [WorkloadKind[], Record<string, number>][] = [
   [['commits'], { [messages]: 40, 'whole commits survive': 40 }],
   [['kafka'], { [appends]: 50 }],
   [['mqtt'], { 'confirmed MQTT messages survive': 20 }],
+  [['pulsar'], { [appends]: 40 }],
   [['sharing'], { [appends]: 40 }],
   [['rebalance', 'log'], { [appends]: 10 }],
   [['metadata'], { 'confirmed messages follow a confirmed binding': 20 }],

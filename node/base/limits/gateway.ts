@@ -192,10 +192,11 @@ export const gatewayLimits = {
   clientPromptMs: 2 * second,
   /**
    * After a pause of this length, a peer holds back each connection's input until no more arrives for `clientDrainMs`,
-   * in order to see whether its client has left. It holds the input for at most `clientStallMs`.
+   * in order to see whether its client has left. It holds at most `clientDrainBytesMax`, for at most `clientStallMs`.
    */
   clientStallMs: 750,
   clientDrainMs: 20,
+  clientDrainBytesMax: 8 * MiB,
   /** The idle time after which TCP keep-alive starts checking that the client's machine is still reachable. */
   clientKeepAliveMs: 60 * second,
   /** How often the visibility timeouts of unacknowledged messages are checked and renewed. */

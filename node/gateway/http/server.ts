@@ -115,7 +115,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     const { needs = is404 ? 'login' : 'token', publishes } = request.routeOptions.config
     const refusal = refusalOf(headers, isLoopback(where.host) && !isEncrypted(raw))
     if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
-    if (await stalls?.afterwards()?.then(() => hasLeft(raw))) throw new GrapevineError('ApiFailed', 'the client has left', { status: 408 })
+    if (await stalls?.afterwards()?.then(() => hasLeft(raw)))
+      throw new GrapevineError('ApiFailed', 'the client has left', { status: 408 })
     if (needs !== 'nothing') {
       // Monitoring must go on while the cluster has no majority.
       request.apiCaller = await logins.callerOf(raw, { needsView: needs !== 'read-only' })

@@ -12,7 +12,8 @@ export class Attendance {
   readonly #stalls: Pick<Stalls, 'current' | 'drained'>
   #stall: Stall | undefined
   #draining: Promise<void> | undefined
-  #chunks = 0
+  /** The input since the last stall. */
+  #bytes = 0
 
   constructor(clock: Clock, stalls: Pick<Stalls, 'current' | 'drained'>) {
     this.#clock = clock
@@ -24,14 +25,20 @@ export class Attendance {
     return this.#clock.now() - this.heardAt <= limits.clientPromptMs
   }
 
+  /** Whether the connection must go on reading although its input is held, because its end comes last. */
+  get mustRead(): boolean {
+    return this.#draining !== undefined && this.#bytes <= limits.clientDrainBytesMax
+  }
+
   /** After a stall, returns a promise that resolves when the socket has been read to its end. */
-  onChunk(): Promise<void> | undefined {
+  onChunk(bytes: number): Promise<void> | undefined {
     const stall = this.#stalls.current()
-    this.#chunks++
     if (stall !== undefined && stall !== this.#stall) {
       this.#stall = stall
-      this.#draining ??= this.#drain()
+      this.#bytes = 0
+      this.#draining ??= this.#drain(bytes)
     }
+    this.#bytes += bytes
     this.heardAt = this.#draining === undefined ? this.#clock.now() : (this.#stall as Stall).beganAt
     return this.#draining
   }
@@ -41,10 +48,11 @@ export class Attendance {
     this.isAbandoned ||= this.heardAt === this.#stall?.beganAt || !this.isPrompt
   }
 
-  async #drain(): Promise<void> {
-    for (let [seen, ms] = [0, 0]; seen < this.#chunks && ms < limits.clientStallMs; ms += limits.clientDrainMs) {
-      seen = this.#chunks
+  async #drain(firstBytes: number): Promise<void> {
+    for (let [seen, ms] = [firstBytes, 0]; ms < limits.clientStallMs; ms += limits.clientDrainMs) {
       await this.#stalls.drained()
+      if (seen === this.#bytes) break
+      seen = this.#bytes
     }
     this.#draining = undefined
   }

@@ -10,13 +10,13 @@ import { BrokerError, brokerErrors } from '../../broker/errors.ts'
 import type { Shortage } from '../../broker/pressure.ts'
 import type { Broker, Clock, Timer } from '../contract.ts'
 import type { Connection as ServedConnection } from '../served.ts'
-import { Budget, type PeerBudget } from './budget.ts'
 import { Attendance } from './attendance.ts'
+import { Budget, type PeerBudget } from './budget.ts'
 import { HeldInput } from './held-input.ts'
-import type { Stalls } from './stalls.ts'
 import type { Login } from './login.ts'
 import { Outbox } from './outbox.ts'
 import type { Pending } from './pending.ts'
+import type { Stalls } from './stalls.ts'
 import type { ByteStream, StreamEnds } from './stream.ts'
 import { Throttle } from './throttle.ts'
 
@@ -133,7 +133,8 @@ export class ClientConnection implements OpenConnection {
         const isFirst = this.#receivedBytes === 0
         this.#receivedBytes += chunk.length
         const viewing = this.#isEnding ? undefined : isFirst ? view.barrier() : view.fresh()
-        this.#input.add(chunk, afterBoth(viewing, this.#attendance.onChunk()))
+        this.#input.add(chunk, afterBoth(viewing, this.#attendance.onChunk(chunk.length)))
+        if (this.#input.isFull) this.#updatePaused()
       },
       onSent: () => {
         if (this.#isPaused) this.#lastActivityAt = clock.now()
@@ -349,7 +350,10 @@ export class ClientConnection implements OpenConnection {
   #updatePaused(): void {
     const lacksMemory = this.#blocking !== undefined && this.#parts.broker.pressure.shortage === 'memory'
     const isPaused =
-      lacksMemory || this.#input.isFull || this.#throttle.mustPause || this.budget.mustPause(this.#isPaused)
+      lacksMemory ||
+      (this.#input.isFull && !this.#attendance.mustRead) ||
+      this.#throttle.mustPause ||
+      this.budget.mustPause(this.#isPaused)
     if (isPaused === this.#isPaused) return
     this.#isPaused = isPaused
     this.#lastActivityAt = this.clock.now()

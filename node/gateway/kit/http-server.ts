@@ -1,12 +1,12 @@
 /** Runs an HTTP API on a port of its own, over TLS if there is a certificate. */
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http'
 import { createServer as createSecureServer, type ServerOptions } from 'node:https'
+import { afterBoth } from '../../base/async.ts'
 import type { Access } from '../access.ts'
 import type { Broker } from '../contract.ts'
 import type { Served } from '../served.ts'
 import { httpTimeouts } from './http-timeouts.ts'
 import { type OpenServer, trackSockets } from './listener.ts'
-import { afterBoth } from '../../base/async.ts'
 import { hasLeft, Stalls } from './stalls.ts'
 
 export interface HttpApi {

@@ -8,11 +8,11 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { afterBoth } from '../../base/async.ts'
 import type { Peer } from '../../base/types.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { afterBoth } from '../../base/async.ts'
 import { hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
 import type { SnsService } from '../sns/service.ts'

@@ -59,6 +59,8 @@ export interface OffsetCommit {
   readonly partitions: readonly KafkaPartition[]
   readonly at: number
   readonly transaction: SentTransaction | undefined
+  /** The id of the member, which makes one commit at a time, and gives up a commit before it makes the next. */
+  member?: string
   confirmedAt: number
 }
 

@@ -57,6 +57,8 @@ export abstract class Member {
       await client.pause(beatMs)
       if (history.partitions.length === 0) continue
       const at = client.now
+      // Consumers also commit between their heartbeats, so a commit can be the request that meets a fault.
+      if (!client.isCalm && this.#grants.length > 0) await this.#commitAndRead()
       const isIn = await this.beat()
       if (!client.isCalm && random.chance(0.04)) await client.pause(limits.coordinatorSessionMs * 1.3)
       if (isIn && !client.isDone && (await this.#commit()) && this.#isShared()) client.succeed(at)
@@ -99,10 +101,17 @@ export abstract class Member {
     return odd === undefined
   }
 
+  /** Reads first, because a late commit shows only until the next one. Repeats a failed commit with a later offset. */
+  async #commitAndRead(): Promise<void> {
+    if (this.client.random.chance(0.5)) await readOffsets(this.client, this.group.name)
+    if (!(await this.#commit())) await this.#commit()
+  }
+
   async #commit(): Promise<boolean> {
     const { client, group } = this
     if (this.#grants.length === 0) return true
     const commit = client.history.commit(group.name, this.owned)
+    commit.member = this.id
     const successor = group.grants.find((later) =>
       this.#grants.some(({ partition, at }) => later.partition === partition && later.askedAt > at),
     )

@@ -60,7 +60,8 @@ export class Application {
   }
 
   queue(name: string): Queue<number> {
-    return this.peer.queue<number>(name, { maxReceives: 0, visibilityMs: 8_000 })
+    const engine = name === 'orders' && this.#plan.workload.hasOrdersOnLog && ({ engine: 'log' } as const)
+    return this.peer.queue<number>(name, { maxReceives: 0, visibilityMs: 8_000, ...engine })
   }
 
   /** Resolves with undefined if the work fails with one of Grapevine's errors. */

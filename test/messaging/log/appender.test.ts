@@ -116,4 +116,13 @@ test('a gap is no definite refusal while a second copy of a refused block may st
   assert.equal([await resent, await next], ['ConfirmTimeout', 'ConfirmTimeout'])
 })
 
+test('the records behind an overdue record fail with it, although their own time has not run out', async () => {
+  const { append, pass } = appenderTo(() => true)
+  const first = codeOf(append())
+  await pass(20)
+  const second = codeOf(append())
+  await pass(10.2)
+  assert.equal([await first, await Promise.race([second, pass(0.2)])], ['ConfirmTimeout', 'ConfirmTimeout'])
+})
+
 test.run()

@@ -1,0 +1,94 @@
+/** What Pulsar's clients see when their peer is cut off, and when a leader fails. */
+import * as assert from 'uvu/assert'
+import { openPulsar } from '../../../node/streams.ts'
+import { PulsarConnection } from '../../../sim/workload/pulsar/connection.ts'
+import { cutOff } from '../../cluster/claim/mesh.ts'
+import { suite } from '../../helper/suite.ts'
+import { leaderFirst, random, valuesIn, withGateways } from '../simulated.ts'
+
+const test = suite('pulsar failures')
+const slow = { deadlineMs: 240_000 }
+const topic = 'steps'
+
+async function producerAt(broker) {
+  const connection = new PulsarConnection(broker, random, {})
+  const request = { topic, producerId: 0, requestId: 0, name: 'shop', isNameChosen: false }
+  assert.ok(await connection.open('producer', request, 30_000))
+  return { connection, send: (number) => connection.send('shop', number, `${number}`) }
+}
+
+test(
+  'no entry is stored behind an entry that has failed',
+  () =>
+    withGateways(openPulsar, async (tools) => {
+      const { world } = tools
+      const [leader, follower] = await leaderFirst(tools, topic)
+      const { connection, send } = await producerAt(follower)
+      // The first entries of the cut wait for their answer, while later entries fail for lack of a leader.
+      for (let number = 0; number < 250; number++) {
+        if (number === 10) cutOff(world, follower.host)
+        if (number === 145) cutOff(world)
+        send(number)
+        await world.sleep(100)
+      }
+      await world.sleep(30_000)
+      const stored = (await valuesIn(leader, topic)).map(Number)
+      assert.ok(stored.length >= 10 && connection.isClosed)
+      assert.equal(stored, [...stored.keys()])
+    }),
+  slow,
+)
+
+test(
+  "the entries of a producer's earlier connection are not stored after those of its next connection",
+  () =>
+    withGateways(openPulsar, async (tools) => {
+      const { world } = tools
+      const [leader, follower] = await leaderFirst(tools, topic)
+      const old = await producerAt(follower)
+      old.send(0)
+      await world.sleep(1_000)
+      cutOff(world, follower.host)
+      old.send(1)
+      await world.sleep(500)
+      old.connection.close()
+      const next = await producerAt(leader)
+      for (const number of [1, 2]) next.send(number)
+      await world.sleep(1_000)
+      cutOff(world)
+      await world.sleep(10_000)
+      assert.equal(await valuesIn(leader, topic), ['0', '1', '2'])
+    }),
+  slow,
+)
+
+test(
+  'a return that is repeated at a new leader does not take the message from its next consumer',
+  () =>
+    withGateways(openPulsar, async (tools) => {
+      const { world, until } = tools
+      const [leader, ...followers] = await leaderFirst(tools, topic)
+      const subscribe = async (broker, permits) => {
+        const ids = []
+        const connection = new PulsarConnection(broker, random, { onMessage: (id) => ids.push(id) })
+        const request = { topic, subscription: 'workers', type: 1, initialPosition: 1, consumerId: 0, requestId: 0 }
+        assert.ok(await connection.open('subscribe', request, 30_000))
+        connection.write('flow', { consumerId: 0, permits })
+        return { connection, ids }
+      }
+      const first = await subscribe(followers[0], 1)
+      ;(await producerAt(leader)).send(0)
+      await until(() => first.ids.length === 1)
+      const second = await subscribe(followers[1], 10)
+      world.network.setCut((from, to) => from === leader.host.name && to === followers[0].host.name)
+      first.connection.write('redeliver', { consumerId: 0, ids: first.ids })
+      await until(() => second.ids.length === 1)
+      cutOff(world)
+      leader.host.crash('killed')
+      await world.sleep(20_000)
+      assert.equal([second.ids.length, second.connection.isClosed], [1, false])
+    }),
+  slow,
+)
+
+test.run()
