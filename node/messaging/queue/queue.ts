@@ -264,7 +264,7 @@ export class PublicQueue<T> implements Queue<T> {
 
   /** Takes one step of a commit for receipts of the queue's log. The receipts of a deleted log hinder no commit. */
   async commit(id: string, step: CommitStep, receipts: readonly string[]): Promise<boolean> {
-    if (receipts.some((receipt) => this.#mustLookUp(receipt))) await this.#parts.rules.catalog.refresh()
+    if (receipts.some((receipt) => this.#mustLookUp(receipt))) await this.#parts.view.lookUp()
     return this.#parts.findLog()?.commit(id, step, receipts) ?? true
   }
 
