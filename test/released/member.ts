@@ -16,14 +16,16 @@ export interface MemberOptions {
   usesLogs: boolean
   /** The log that this member creates. */
   creates?: LogName | undefined
+  /** More options of `createPeer`. */
+  safety: { mesh?: string; neverAlone?: boolean; production?: boolean }
 }
 
 /**
  * `sent`: confirmed. `placed`: appended, with the offset. `heard`: read on this peer. `did` and `done`: begun and
- * acknowledged, for the group or the queue.
+ * acknowledged, for the group or the queue. `strict`: at the end, the metadata needed a majority.
  */
 export interface MemberLine {
-  type: 'ready' | 'sent' | 'placed' | 'heard' | 'did' | 'done' | 'failed'
+  type: 'ready' | 'sent' | 'placed' | 'heard' | 'did' | 'done' | 'failed' | 'strict'
   of: 'topic' | 'group' | 'queue' | LogName
   value: string
 }
@@ -33,10 +35,10 @@ const say = (type: MemberLine['type'], of: MemberLine['of'] = 'topic', value = '
 }
 
 const [entry = '', text = ''] = process.argv.slice(2)
-const { name, usesLogs, creates, ...options } = JSON.parse(text) as MemberOptions
+const { name, usesLogs, creates, safety, ...options } = JSON.parse(text) as MemberOptions
 const door = pathToFileURL(entry).href
 const { createPeer } = (await import(door)) as typeof import('../../node/index.ts')
-const peer = await createPeer({ ...options, listen: [options.listen], discover: false })
+const peer = await createPeer({ ...options, ...safety, listen: [options.listen], discover: false })
 const topic = peer.topic<string>('readings')
 const queue = peer.queue<string>('jobs')
 let isQuiet = false
@@ -79,6 +81,7 @@ process.once('SIGUSR2', () => {
 process.once('SIGTERM', async () => {
   isQuiet = true
   await Promise.all(publishing)
+  if (safety.production && (await peer.status()).strictMetadata) say('strict')
   await peer.drain()
   await peer.close()
 })

@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert'
 import { freePort } from '../../sim/bench/systems/daemon.ts'
 import { packaged } from '../helper/package.ts'
 import { linesOf } from '../helper/process.ts'
-import { suite, type TestTools } from '../helper/suite.ts'
+import { isRun, suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { releasedCheckout, releasesFor } from './checkout.ts'
 import type { MemberLine, MemberOptions } from './member.ts'
@@ -89,15 +89,27 @@ async function atWork(members: Member[], logs: readonly LogName[]): Promise<void
   await until(() => sleep(500).then(isAtWork), 60_000, 'all members are at work')
 }
 
-async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTools): Promise<void> {
+interface Plan {
+  released: string
+  usesLogs: boolean
+  /** The old peers run with `neverAlone`, and the new ones with `production`. */
+  toProduction?: boolean
+}
+
+async function upgrade({ released, usesLogs, toProduction }: Plan, { dir, use }: TestTools): Promise<void> {
   const folder = dir()
   const addresses = (await Promise.all([0, 1, 2].map(freePort))).map((port) => `/ip4/127.0.0.1/tcp/${port}`)
   const runs = new Map<string, Member[]>()
   const start = (name: string, at: number, entry: string): Member => {
     const before = runs.get(name) ?? []
     const creates = usesLogs && at === 0 ? logNames[before.length] : undefined
-    const options = { name, data: join(folder, name), listen: addresses[at] ?? '', join: addresses, usesLogs, creates }
-    const member = new Member(entry, options, join(folder, `${name}.${before.length}`))
+    const safety = toProduction ? { mesh: 'upgrade', [entry === current ? 'production' : 'neverAlone']: true } : {}
+    const place = { data: join(folder, name), listen: addresses[at] ?? '', join: addresses }
+    const member = new Member(
+      entry,
+      { name, ...place, usesLogs, creates, safety },
+      join(folder, `${name}.${before.length}`),
+    )
     runs.set(name, [...before, member])
     use(() => member.kill())
     return member
@@ -131,7 +143,10 @@ async function upgrade(released: string, usesLogs: boolean, { dir, use }: TestTo
   }
   await until(() => sleep(500).then(() => left().length === 0), 40_000, 'all to have all').catch(() => undefined)
   assert.equal(left(), [], 'nothing is lost')
-  for (const member of members) await member.end()
+  // With `production`, the last peer could finish nothing alone.
+  if (toProduction) await Promise.all(members.map((member) => member.end()))
+  else for (const member of members) await member.end()
+  if (toProduction) assert.is(valuesOf(members, 'strict', 'topic').length, 3, 'production is in force on all peers')
   for (const log of logs) checkLog(all(), log)
   assert.equal([...doneTwice(all(), 'group'), ...doneTwice(all(), 'queue')], [], 'nothing is done twice')
 }
@@ -148,10 +163,20 @@ for (const [part, release] of releasesFor(test)) {
   const name = `three peers of ${release} are replaced one at a time, and nothing is lost or done twice`
   const checkout = releasedCheckout(release)
   if ('missing' in checkout) part.skip(name, checkout.missing)
-  else
-    part(name, (tools) => upgrade(join(checkout.path, 'node/index.ts'), release !== 'a641435', tools), {
-      deadlineMs: 300_000,
-    })
+  else {
+    const plan = { released: join(checkout.path, 'node/index.ts'), usesLogs: release !== 'a641435' }
+    part(name, (tools) => upgrade(plan, tools), { deadlineMs: 300_000 })
+  }
+}
+
+if (isRun(test.release)) {
+  const name = 'three peers of e58665c8 are replaced one at a time by peers with production'
+  const checkout = releasedCheckout('e58665c8')
+  if ('missing' in checkout) test.release.skip(name, checkout.missing)
+  else {
+    const plan = { released: join(checkout.path, 'node/index.ts'), usesLogs: true, toProduction: true }
+    test.release(name, (tools) => upgrade(plan, tools), { deadlineMs: 300_000 })
+  }
 }
 
 test.run()
