@@ -11,7 +11,8 @@ import { compiled } from '../client/jms/java.ts'
 import { run } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
-import { addresses, everyMs, killInTurn, reach, startHosts } from './three-hosts.ts'
+import { causeOutages, outageMsMax, outages } from './outages.ts'
+import { addresses, everyMs, killInTurn, reach, sitesOf, startHosts } from './three-hosts.ts'
 
 const test = suite('process')
 const name = 'clients of the four ActiveMQ protocols on three hosts lose no accepted message, while peers are killed'
@@ -27,6 +28,7 @@ class Lane {
   readonly name: string
   readonly ready = new Set<string>()
   readonly accepted = new Set<string>()
+  readonly acceptedOn = new Map<string, number>()
   /** With MQTT, every host must receive each message. A message in a queue goes to any one host. */
   readonly #received = new Map<string, Set<string>>()
   repeats = 0
@@ -39,6 +41,7 @@ class Lane {
     const receiver = this.name.startsWith('mqtt') ? host : 'any host'
     const received = this.#received.get(receiver) ?? new Set()
     this.#received.set(receiver, received)
+    if (type === 'accepted') this.acceptedOn.set(host, (this.acceptedOn.get(host) ?? 0) + 1)
     if (type === 'ready') this.ready.add(host)
     else if (type === 'accepted') this.accepted.add(id)
     else if (received.has(id)) this.repeats++
@@ -88,7 +91,12 @@ async function story(tools: TestTools): Promise<void> {
   await reachInAll(({ ready }) => ready.size === hosts.length, 'all clients have subscribed')
   writeFileSync(join(phases, 'send'), '')
 
-  await killInTurn(hosts, { kills, counts: () => all.map(({ accepted }) => accepted.size), summary })
+  if (outages === 0) await killInTurn(hosts, { kills, counts: () => all.map(({ accepted }) => accepted.size), summary })
+  else
+    await causeOutages(sitesOf(hosts), outages, {
+      progressOf: (host) => Object.fromEntries(all.map((lane) => [lane.name, lane.acceptedOn.get(host.name) ?? 0])),
+      reach: (condition, what) => reach(hosts, condition, what),
+    })
 
   writeFileSync(join(phases, 'drain'), '')
   // The missing messages explain a timeout better than the timeout's own message.
@@ -100,6 +108,6 @@ async function story(tools: TestTools): Promise<void> {
 }
 
 if (reason !== undefined) test.skip(name, reason)
-else test(name, story, { deadlineMs: 600_000 + 2 * kills * everyMs })
+else test(name, story, { deadlineMs: 600_000 + 2 * kills * everyMs + outages * outageMsMax })
 
 test.run()

@@ -13,7 +13,8 @@ import { works } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
 import { suite } from '../helper/suite.ts'
 import { KafkaLedger, type Line } from './kafka-ledger.ts'
-import { addresses, everyMs, login, reach as reachOn, startHosts } from './three-hosts.ts'
+import { causeOutages, outageMsMax, outages } from './outages.ts'
+import { addresses, everyMs, login, reach as reachOn, sitesOf, startHosts } from './three-hosts.ts'
 
 const test = suite('process')
 const name = 'Kafka clients on three hosts copy each record exactly once, while hosts are cut off and peers are killed'
@@ -97,7 +98,15 @@ else
       const isWorking = () => hosts.every((host) => ledger.count('aborted', host.name) > 0)
       await reach(hosts, ledger, isWorking, 'every host has aborted a transaction')
 
-      await disturb(hosts, ledger)
+      if (outages === 0) await disturb(hosts, ledger)
+      else
+        await causeOutages(sitesOf(hosts), outages, {
+          progressOf: ({ name }) => ({
+            producers: ledger.count('acknowledged', name),
+            group: ledger.count('committed'),
+          }),
+          reach: (condition, what) => reach(hosts, ledger, condition, what),
+        })
 
       writeFileSync(join(phases, 'drain'), '')
       await reach(hosts, ledger, () => ledger.count('drained') === hosts.length, 'all orders are acknowledged')
@@ -110,7 +119,7 @@ else
       await readTo(2 * hosts.length).finally(judge)
       process.stdout.write(`${summaryOf(ledger)}\n`)
     },
-    { deadlineMs: 300_000 + 2 * faults * everyMs },
+    { deadlineMs: 300_000 + 2 * faults * everyMs + outages * outageMsMax },
   )
 
 test.run()

@@ -11,8 +11,9 @@ import { compiled } from '../client/jms/java.ts'
 import { works } from '../client/kafka/program.ts'
 import { certificates } from '../gateway/certificates.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
+import { causeOutages, outageMsMax, outages } from './outages.ts'
 import { type Line, PulsarLedger, topics } from './pulsar-ledger.ts'
-import { addresses, everyMs, killInTurn, login, reach, startHosts } from './three-hosts.ts'
+import { addresses, everyMs, killInTurn, login, reach, sitesOf, startHosts } from './three-hosts.ts'
 
 const test = suite('process')
 const name = 'Pulsar clients on three hosts lose no message and keep each key in order, while peers are killed'
@@ -55,7 +56,13 @@ async function story(tools: TestTools): Promise<void> {
       ...ledger.subscriptions.map((subscription) => ledger.count('received', client, subscription)),
       ...(hasJava ? [ledger.count('acknowledged', client, 'java')] : []),
     ])
-  await killInTurn(hosts, { kills, counts, summary: () => String(ledger) })
+  if (outages === 0) await killInTurn(hosts, { kills, counts, summary: () => String(ledger) })
+  else
+    await causeOutages(sitesOf(hosts), outages, {
+      progressOf: ({ name: host }) =>
+        Object.fromEntries(topics.map((topic) => [topic, ledger.count('confirmed', { host, topic })])),
+      reach: (condition, what) => reach(hosts, condition, what),
+    })
 
   begin('drain')
   const isDrained = () => clients.every((client) => ledger.count('drained', client) > 0) && ledger.isFinished
@@ -67,6 +74,6 @@ async function story(tools: TestTools): Promise<void> {
 }
 
 if (reason !== undefined) test.skip(name, reason)
-else test(name, story, { deadlineMs: 600_000 + 2 * kills * everyMs })
+else test(name, story, { deadlineMs: 600_000 + 2 * kills * everyMs + outages * outageMsMax })
 
 test.run()

@@ -8,7 +8,9 @@ import { whyNoRouters, withNft } from '../../sim/real/hosts/internet.ts'
 import { overTls } from '../client/kafka/cluster.ts'
 import { suite } from '../helper/suite.ts'
 import { Networks } from './network.ts'
+import { causeOutages, outageMsMax, outages } from './outages.ts'
 import { TrafficLedger } from './queue-traffic.ts'
+import { RoutingLedger } from './routing-traffic.ts'
 import { addresses, reach } from './three-hosts.ts'
 
 const test = suite('process')
@@ -39,7 +41,8 @@ const faults = {
   },
 }
 
-async function run(tools, turns: number): Promise<void> {
+/** Starts the peers with these options of `grapevine up`, and the clients of the queues. */
+async function start(tools, options: string[]) {
   const networks = await Networks.on(tools, ['lan', 'office'])
   const users = join(tools.dir(), 'users')
   writeFileSync(users, 'shop:password\n', { mode: 0o600 })
@@ -50,13 +53,11 @@ async function run(tools, turns: number): Promise<void> {
     await network.run('ip route add 10.78.0.9 dev office')
     const host = new Host(`host${at + 1}`, network, tools)
     const joins = addresses.flatMap((each) => ['--join', `/ip4/${each}/tcp/4001`])
-    const serves = ['--serve', `amqp=${front}:5672,sqs=${front}:9324`, '--users', users]
-    await host.up([...joins, ...serves, ...overTls, '--no-discovery', '--expect-peers', '3'])
-    return {
-      host,
-      network,
-      place: { amqp: `amqps://shop:password@${front}:5672`, sqs: `https://shop:password@${front}:9324` },
-    }
+    const serves = ['--serve', `amqp=${front}:5672,sqs=${front}:9324,rabbitmq-api=${front}:15672`, '--users', users]
+    await host.up([...joins, ...serves, ...overTls, '--no-discovery', ...options])
+    const login = `shop:password@${front}`
+    const place = { amqp: `amqps://${login}:5672`, sqs: `https://${login}:9324`, api: `https://${login}:15672` }
+    return { host, network, address, place }
   })
   const servers = await Promise.all(started)
   const office = await networks.host()
@@ -66,7 +67,11 @@ async function run(tools, turns: number): Promise<void> {
   clients.run([process.execPath, join(import.meta.dirname, 'queue-traffic.ts'), places], ledger.add)
   tools.use(() => process.stdout.write(`${[...ledger.failures].join('\n')}\n`))
   await reach([clients], ledger.sendsMore(), 'the clients send')
+  return { servers, clients, ledger, places }
+}
 
+async function run(tools, turns: number): Promise<void> {
+  const { servers, clients, ledger } = await start(tools, ['--expect-peers', '3'])
   for (let turn = 0; turn < turns; turn++) {
     const round = Math.floor(turn / 6)
     const [[kind, cause], { host, network }] = [Object.entries(faults)[turn % 6], servers[(turn + round) % 3]]
@@ -92,7 +97,31 @@ async function run(tools, turns: number): Promise<void> {
   assert.equal(ledger.wrong, [])
 }
 
-for (const turns of [1, turnsMax])
+async function runWithChanges(tools, count: number): Promise<void> {
+  const { servers, clients, ledger, places } = await start(tools, ['--production'])
+  const routing = new RoutingLedger()
+  clients.run([process.execPath, join(import.meta.dirname, 'routing-traffic.ts'), places], routing.add)
+  await reach([clients], () => routing.hasAllKinds, 'the clients change all kinds of rules')
+  await causeOutages(servers, count, {
+    progressOf: (host) => ledger.progressOf(servers.findIndex((server) => server.host === host)),
+    reach: (condition, what) => reach([clients], condition, what),
+  })
+  const missing = routing.missing()
+  // The missing messages explain a timeout better than the timeout's own message.
+  await reach([clients], () => missing().length === 0, 'all routed messages arrive').finally(() =>
+    assert.equal(missing(), []),
+  )
+  await reach([clients], ledger.receivesAll(), 'all confirmed messages arrive')
+  process.stdout.write(`${ledger.confirmed.size} confirmed, ${routing}\n`)
+  assert.equal([...ledger.wrong, ...routing.forbidden], [])
+}
+
+const changes = 'with production, messages follow the bindings and permissions that change during pauses and cuts'
+const count = outages || 4
+if (reason !== undefined) test.skip(changes, reason)
+else test(changes, (tools) => runWithChanges(tools, count), { deadlineMs: 300_000 + count * outageMsMax })
+
+for (const turns of outages > 0 ? [] : [1, turnsMax])
   if (reason !== undefined) test.skip(name, reason)
   else test(`${name} (faults: ${turns})`, (tools) => run(tools, turns), { deadlineMs: 60_000 * turnsMax })
 

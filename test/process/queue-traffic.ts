@@ -100,9 +100,13 @@ export class TrafficLedger {
   readonly wrong: string[] = []
   readonly failures = new Set<string>()
   readonly #deletedAt = new Map<string, number>()
+  readonly #counts = new Map<string, number>()
 
   readonly add = ({ type, id, at, askedAt, text }) => {
-    if (type === 'confirmed') this.confirmed.add(id)
+    if (type === 'confirmed') {
+      this.confirmed.add(id)
+      this.#counts.set(id.replace(/\/\d+$/, ''), Number(id.split('/')[2]) + 1)
+    }
     if (type === 'failed') this.failures.add(text)
     if (type === 'cancelled') this.wrong.push('a consumer was cancelled')
     if (type === 'deleted' && !this.#deletedAt.has(id)) this.#deletedAt.set(id, at)
@@ -112,6 +116,11 @@ export class TrafficLedger {
     if (queue === fifo && number > 0 && !this.received.has(before)) this.wrong.push(`${id} overtook ${before}`)
     if (askedAt > this.#deletedAt.get(id)) this.wrong.push(`${id} was delivered after its deletion`)
     this.received.add(id)
+  }
+
+  /** Returns how many messages one sender has had confirmed, for each queue. */
+  progressOf(sender: number): Record<string, number> {
+    return Object.fromEntries([quorum, fifo].map((queue) => [queue, this.#counts.get(`${queue}/${sender}`) ?? 0]))
   }
 
   /** Returns a check that passes when all six senders have `count` further confirmations. */

@@ -7,6 +7,7 @@ import { Networks } from '../../sim/real/hosts/network.ts'
 import { overTls } from '../client/kafka/cluster.ts'
 import type { TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
+import { outages } from './outages.ts'
 
 export const addresses = ['10.77.0.1', '10.77.0.2', '10.77.0.3']
 export const login = { name: 'shop', password: 'password of shop' }
@@ -24,11 +25,14 @@ export async function startHosts(tools: TestTools, optionsOf: (address: string) 
       const network = await networks.host()
       await network.join('lan', `${address}/24`)
       const host = new Host(`host${at + 1}`, network, tools)
-      await host.up([...optionsOf(address), ...overTls, '--users', users, '--expect-peers', String(addresses.length)])
+      const safety = outages > 0 ? ['--production'] : ['--expect-peers', String(addresses.length)]
+      await host.up([...optionsOf(address), ...overTls, '--users', users, ...safety])
       return host
     }),
   )
 }
+
+export const sitesOf = (hosts: readonly Host[]) => hosts.map((host, at) => ({ host, address: addresses[at] }))
 
 /** Waits for a condition, and fails as soon as a program of a host has ended. */
 export function reach(hosts: readonly Host[], condition: () => boolean, what: string): Promise<boolean> {

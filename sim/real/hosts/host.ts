@@ -21,7 +21,7 @@ export class Host {
   readonly name: string
   /** The id of the peer. */
   id = ''
-  readonly #network: NetworkHost
+  readonly network: NetworkHost
   readonly #root: string
   readonly #env: NodeJS.ProcessEnv
   readonly #children = new Set<ChildProcess>()
@@ -35,7 +35,7 @@ export class Host {
 
   constructor(name: string, network: NetworkHost, { use, dir }: Tools) {
     this.name = name
-    this.#network = network
+    this.network = network
     this.#root = dir()
     const runtime = join(this.#root, 'run')
     mkdirSync(runtime, { mode: 0o700 })
@@ -95,11 +95,11 @@ export class Host {
   }
 
   cutOff(): Promise<void> {
-    return this.#network.cutOff('lan')
+    return this.network.cutOff('lan')
   }
 
   comeBack(): Promise<void> {
-    return this.#network.comeBack('lan')
+    return this.network.comeBack('lan')
   }
 
   /** Starts an application, which must print one JSON value per line. */
@@ -136,7 +136,7 @@ export class Host {
   }
 
   #start(command: string[], env: NodeJS.ProcessEnv = {}): ChildProcess {
-    const child = this.#network.spawn(command, {
+    const child = this.network.spawn(command, {
       env: { ...this.#env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
