@@ -172,6 +172,11 @@ export const logLimits = {
    */
   logLeadMsMin: 10 * second,
   /**
+   * How long a leader hears fewer voters than another voter does, before it hands over to that voter. After a crash,
+   * the voters' reports differ for up to two heartbeats.
+   */
+  logOutreachedMs: 2.5 * second,
+  /**
    * Publishers per partition whose sequence numbers are tracked for deduplication. Above the limit, the oldest
    * publisher is forgotten, and its retry may append a record twice.
    */

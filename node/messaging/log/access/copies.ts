@@ -5,6 +5,7 @@ import { limits } from '../../../base/limits.ts'
 import { expecting } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Members } from '../../../cluster/members/members.ts'
+import { isInternal } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { LeaderCall } from '../contract.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
@@ -36,7 +37,9 @@ export class Copies {
   wanted(topic: TopicName): number {
     const entry = this.#logs.entries.ofTopic(topic)
     if (entry === undefined) return 1
-    return Math.max(entry.replicas, this.#logs.placements.of(topic)?.to.length ?? 0)
+    // The whole cluster depends on an internal log, so that log must survive as many failures as the council.
+    const isGrown = isInternal(entry) && this.#members.entries.count >= limits.councilSizeMax
+    return Math.max(isGrown ? limits.councilSizeMax : entry.replicas, this.#logs.placements.of(topic)?.to.length ?? 0)
   }
 
   /** The running members. */

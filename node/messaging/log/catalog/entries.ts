@@ -8,7 +8,7 @@ import { limits } from '../../../base/limits.ts'
 import type { LogSettings, LogSummary, TopicName } from '../../../base/types.ts'
 import { unlessMalformed } from '../../../base/wire/error.ts'
 import { setBounded } from '../../../base/wire/maps.ts'
-import { isTopicName, logNameOf, logTopicOf } from '../../../base/wire/topic.ts'
+import { coordinatorLog, isTopicName, logNameOf, logTopicOf, schemaLogPrefix } from '../../../base/wire/topic.ts'
 import { type Entry, openEntry } from '../../../cluster/registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../../../cluster/registry/kind.ts'
 import type { Registry } from '../../../cluster/registry/registry.ts'
@@ -260,4 +260,9 @@ function refOf(entryName: string): Pick<LogEntry, 'name' | 'id'> | undefined {
   if (!entryName.startsWith(logEntries)) return undefined
   const [, name = '', id] = /^([^/]+)\/([0-9a-f]{16})$/.exec(entryName.slice(logEntries.length)) ?? []
   return id !== undefined && isTopicName(name) ? { name: name as TopicName, id } : undefined
+}
+
+/** Whether the log holds the cluster's own state, and not a user's records. */
+export function isInternal({ name }: Pick<LogEntry, 'name'>): boolean {
+  return name === coordinatorLog || name.startsWith(schemaLogPrefix)
 }

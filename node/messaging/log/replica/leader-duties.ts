@@ -4,6 +4,7 @@ import { limits } from '../../../base/limits.ts'
 import type { Campaign } from '../consensus/campaign.ts'
 import { isMajority } from '../consensus/majority.ts'
 import type { Opening } from '../consensus/opening.ts'
+import { Reach } from '../consensus/reach.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
 import { RecordSources } from '../consensus/sources.ts'
 import type { Lead } from './lead.ts'
@@ -20,6 +21,7 @@ export class LeaderDuties {
   readonly #campaign: Campaign
   readonly #partition: Partition
   readonly sources = new RecordSources()
+  readonly #reach: Reach
   leadSince = 0
   #invitedAt = Number.NEGATIVE_INFINITY
 
@@ -27,6 +29,7 @@ export class LeaderDuties {
     this.#options = options
     this.#campaign = options.campaign
     this.#partition = options.partition
+    this.#reach = new Reach(options)
   }
 
   handOver(lead: Lead): void {
@@ -84,7 +87,7 @@ export class LeaderDuties {
     }
     const staying = voters.filter((voter) => isThere(voter) && !isLeaving(voter))
     const withRoom = staying.filter((voter) => !isLowOnDisk(voter))
-    const there = withRoom.length > 0 ? withRoom : staying
+    const there = this.#reach.widest(withRoom.length > 0 ? withRoom : staying, voters, now)
     const preferred = there.find((voter) => this.#options.isPreferred(voter))
     const first = preferred ?? there.find((voter) => voter === this.sources.main) ?? ranked(there)[0]
     // A preferred leader that has only just returned gets a moment to settle.

@@ -72,6 +72,8 @@ export interface PartitionOptions {
   others(): readonly ReplicaId[]
   /** Whether a message from the replica has arrived recently. */
   isAlive(replica: ReplicaId): boolean
+  /** Whether another replica says that it hears `other`. Undefined if it has not said. */
+  hears?(replica: ReplicaId, other: ReplicaId): boolean | undefined
   /** Returns the longest measured round trip to any of the replicas. */
   roundTripMs(replicas: readonly ReplicaId[]): number
   /** False if the replica is known to run a version that cannot store blocks. */

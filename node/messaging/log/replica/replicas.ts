@@ -5,12 +5,11 @@ import { limits } from '../../../base/limits.ts'
 import { awaitedElsewhere, diskErrors, expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
-import { coordinatorLog, schemaLogPrefix } from '../../../base/wire/topic.ts'
 import { paceOf } from '../../../cluster/registry/log-cleaning.ts'
 import type { Need } from '../../../storage/store/space.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
-import { founderOf, type LogEntry, partitionOf } from '../catalog/entries.ts'
+import { founderOf, isInternal, type LogEntry, partitionOf } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import {
   baseFilesOf,
@@ -248,6 +247,7 @@ export class Replicas {
       // A queue's leader does nothing without a commit, so it is safe to replace that leader at the first refused dial.
       isAlive: (replica) =>
         this.#logs.isThere(replica) && !(entry.queue && this.#options.friends.isUnreachable(peerOf(replica))),
+      hears: (replica, other) => this.#logs.remotes?.hears(replica, other),
       roundTripMs: (replicas) => this.#logs.roundTripMs(replicas),
       readsBlocks: (replica) => this.#logs.remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
@@ -329,8 +329,4 @@ export class Replicas {
   async #catchUp(topic: TopicName): Promise<void> {
     await this.#options.sync.settled(topic, fetchMs, 'level')
   }
-}
-
-function isInternal({ name }: LogEntry): boolean {
-  return name === coordinatorLog || name.startsWith(schemaLogPrefix)
 }

@@ -144,6 +144,8 @@ export interface Beat {
   readonly readsBlocks?: boolean
   /** The start time of the sender's process. Only a version that has queues on logs sends it. */
   readonly run?: number
+  /** The checksums of the ids of the peers that the sender hears, as u32. Missing before version 0.4.0. */
+  readonly heard?: Uint8Array
 }
 
 /** One part of a split message. A message is split if it is too large for one frame. */
@@ -189,6 +191,7 @@ export function encodeLogFrame(frame: Exclude<LogFrame, Piece>): Uint8Array {
     const beat = new MessageWriter().text(1, frame.folder).bool(2, frame.hasDisk)
     if (frame.readsBlocks) beat.bool(3, true)
     if (frame.run !== undefined) beat.int(4, frame.run)
+    if (frame.heard !== undefined) beat.bytes(5, frame.heard)
     return new MessageWriter().bytes(kinds.beat, beat.finish()).finish()
   }
   const { partition, message } = frame
@@ -274,6 +277,7 @@ export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
       hasDisk: beat.bool(2),
       ...(beat.bool(3) && { readsBlocks: true }),
       ...(beat.has(4) && { run: beat.int(4) }),
+      ...(beat.has(5) && { heard: new Uint8Array(beat.bytes(5)) }),
     }
   }
   if (frame.has(pieceField)) {

@@ -4,6 +4,7 @@
  * share that heartbeat.
  */
 
+import { crc32 } from 'node:zlib'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
@@ -78,7 +79,8 @@ export class Remotes {
     const now = this.#clock.now()
     if (now - this.#heartbeatAt < heartbeatMs) return
     this.#heartbeatAt = now
-    for (const link of this.#links.all()) this.#sendHeartbeat(link)
+    const heard = Buffer.concat(this.alive().map((replica) => tagOf(peerOf(replica))))
+    for (const link of this.#links.all()) this.#sendHeartbeat(link, heard)
     this.#forgetGone()
   }
 
@@ -129,6 +131,12 @@ export class Remotes {
     if (remote.closedAt >= leaseEndsAt) return false
     const mayReturn = now < leaseEndsAt && !this.#options.isUnreachable(peer)
     return now - remote.closedAt < stretchedMs(limits.logReturnMs, limits.logReturnTrips, mayReturn ? roundTripMs : 0)
+  }
+
+  /** Whether `replica` hears `other`, by its last heartbeat. Undefined if it has not said. */
+  hears(replica: ReplicaId, other: ReplicaId): boolean | undefined {
+    const heard = this.#identified(peerOf(replica))?.beat?.heard
+    return heard && Buffer.from(heard).includes(tagOf(peerOf(other)))
   }
 
   /** Returns the state of the latest link on which the peer has sent a heartbeat. */
@@ -189,9 +197,9 @@ export class Remotes {
     await this.#links.close()
   }
 
-  #sendHeartbeat(link: Link): void {
+  #sendHeartbeat(link: Link, heard?: Uint8Array): void {
     const { folder, hasDisk, run } = this.#options
-    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, readsBlocks: true, run }))
+    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, readsBlocks: true, run, heard }))
   }
 
   #onOpen(link: Link): void {
@@ -242,4 +250,10 @@ export class Remotes {
     for (const [peer, { closedAt = now }] of this.#remotes)
       if (now - closedAt > limits.logAbsentMs) this.#remotes.delete(peer)
   }
+}
+
+function tagOf(peer: PeerId): Buffer {
+  const tag = Buffer.alloc(4)
+  tag.writeUInt32LE(crc32(peer))
+  return tag
 }
