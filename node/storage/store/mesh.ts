@@ -10,6 +10,7 @@ import { type ScryptOptions, scrypt } from 'node:crypto'
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { crc32 } from 'node:zlib'
 import { GrapevineError } from '../../base/errors.ts'
 import type { Disk, Random } from '../../base/ports.ts'
 import { expecting } from '../../base/tasks.ts'
@@ -18,7 +19,7 @@ import { hasRecords } from './folder.ts'
 import { isDiskFull, storageError } from './log-tail.ts'
 
 const markPath = 'state/mesh-hash'
-const markPattern = /^(?:open|scrypt ([\w-]+) [\w-]+)\n$/
+const markPattern = /^(?:open|scrypt ([\w-]+) [\w-]{43})\n$/
 /**
  * These parameters cost 4 MiB and about 10 ms at each start. A higher cost would add no protection, because peers
  * discover each other by a plain hash of the secret.
@@ -42,14 +43,24 @@ export async function claimFolder({ folder, disk, random, mesh, mayChange }: Cla
   const salt = Buffer.from(random.bytes(16)).toString('base64url')
   try {
     const kept = await read(join(folder, markPath))
-    const mark = markPattern.test(kept) ? kept : await markFromSecretFile(folder, salt)
+    const mark = intactMarkIn(kept) ?? (await markFromSecretFile(folder, salt))
     const asked = await markOf(mesh, saltOf(mark) || salt)
     if (mark !== undefined && mark !== asked && !mayChange && (await hasRecords(disk)))
       throw new GrapevineError('MeshChanged', refusalOf(folder, saltOf(mark) !== '', mesh !== ''), { folder })
-    if (asked !== kept) await write(folder, asked)
+    if (withSum(asked) !== kept) await write(folder, withSum(asked))
   } catch (error) {
     throw storageError(error, folder)
   }
+}
+
+/** Without the checksum in the second line, damage would look like another secret. Earlier releases wrote none. */
+function withSum(mark: string): string {
+  return `${mark}${crc32(mark)}\n`
+}
+
+function intactMarkIn(text: string): string | undefined {
+  const mark = text.slice(0, text.indexOf('\n') + 1)
+  return markPattern.test(mark) && (text === mark || text === withSum(mark)) ? mark : undefined
 }
 
 /**
