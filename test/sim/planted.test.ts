@@ -13,6 +13,7 @@ import {
   topicWorkloads,
 } from '../../sim/mutant/confirmation.ts'
 import { ProjectCopy } from '../../sim/mutant/project-copy.ts'
+import { stateMutants } from '../../sim/mutant/state.ts'
 import type { Plan, WorkloadKind } from '../../sim/plan.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -46,6 +47,25 @@ for (const [mutant, kinds, sentence] of [
       assert.equal(missed, [])
     },
     { deadlineMs: 300_000 },
+  )
+
+for (const mutant of stateMutants)
+  test(
+    `${mutant.name} is caught by a random seed`,
+    async () => {
+      using copy = new ProjectCopy()
+      const { runMany } = await import(join(copy.folder, 'sim/batch.ts'))
+      const isCaught = async (seed: number) => {
+        const plan = drawPlan(seed, { peers: 3, seconds: 10, faults: ['metadata', 'kill'], workload: ['durable'] })
+        const [{ violations = [] }] = await copy.with(mutant, () => runMany([{ plan }], { jobs: 1 }))
+        return violations.some(({ text }) => text.includes('in its state database'))
+      }
+      // The seeds before this one lose no rows.
+      let seed = 7
+      while (seed <= 20 && !(await isCaught(seed))) seed++
+      assert.ok(seed <= 20)
+    },
+    { deadlineMs: 600_000 },
   )
 
 test.run()
