@@ -8,6 +8,7 @@ import { withRouters } from './routers.ts'
 import { drawMixedPeers, withVisits } from './shape.ts'
 import { drawWorkload } from './workload/draw.ts'
 import { addStrictQueue } from './workload/gateway/draw.ts'
+import { drawIsolation, pulsarTimeoutMs } from './workload/pulsar/draw.ts'
 import { Rng } from './world/random.ts'
 import { withZones } from './zones.ts'
 
@@ -74,6 +75,7 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   // Quorum and FIFO queues promise a majority only in a cluster of three members.
   if ((cuts.length > 0 || workload.hasOrdersOnLog) && peers.filter(({ role }) => role !== 'guest').length < 3)
     for (const peer of peers) delete peer.role
+  if (workload.pulsar && !isMixed) cuts.push(...drawIsolation(new Rng(`${seed}/isolation`), workload.pulsar, span))
   const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   if (wish.faults !== 'none' && (wish.faults?.includes('partition') ?? true)) drawn.push(...cuts)
   const without = [...(wish.without ?? []), ...(isFirstDraw && wish.faults === undefined ? laterKinds : [])]
@@ -99,6 +101,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
           : drawSegments(new Rng(`${seed}/segments`))
   const plan: Plan = { seed, peers, quality, ...strain, workload, timeline, safetyMs, livenessMs, blackout }
   if (damage === 'survivable') plan.damage = damage
+  if (workload.pulsar && kinds.length === 1)
+    plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, confirmTimeoutMs: pulsarTimeoutMs } }
   const journal = isFirstDraw ? undefined : drawJournal(new Rng(`${seed}/journal`))
   if (journal) plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, ...journal } }
   const whole = wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)

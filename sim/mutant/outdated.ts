@@ -40,9 +40,9 @@ export const outdatedMutants: readonly Mutant[] = [
   },
   {
     name: 'store-entries-behind-a-failed-entry',
-    file: 'node/gateway/pulsar/producer.ts',
-    find: 'return !isDuplicate && refusalOf(',
-    replace: 'return false && refusalOf(',
+    file: 'node/messaging/log/access/appender.ts',
+    find: 'if (!isOverdue && !stopped.has(sender)) continue',
+    replace: 'if (!isOverdue) continue',
     breaks: 'G9',
     workload: 'pulsar',
     why: 'later messages of a producer overtake the messages that it must send again',

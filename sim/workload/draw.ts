@@ -170,8 +170,8 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   metadata: ({ seed, plan }) => {
     plan.metadata = { production: new Rng(`${seed}/metadata`).chance(0.7) }
   },
-  pulsar: ({ seed, plan }) => {
-    plan.pulsar = drawPulsar(new Rng(`${seed}/pulsar`))
+  pulsar: ({ seed, names, plan }) => {
+    plan.pulsar = drawPulsar(new Rng(`${seed}/pulsar`), names)
   },
   names: ({ seed, plan }) => {
     const random = new Rng(`${seed}/names`)

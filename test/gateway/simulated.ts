@@ -5,16 +5,20 @@ import { cutOff, on, withMesh } from '../cluster/claim/mesh.ts'
 export const random = new Rng('gateway')
 
 /** Runs the story on three peers. `open` is one of the functions of `node/streams.ts`. */
-export function withGateways(open, story) {
-  return withMesh(3, async (tools) => {
-    const brokers = []
-    for (const host of tools.hosts) {
-      const { listener, server } = await on(host, (peer) => open({ peer }))
-      const accept = (stream) => (listener ? listener.accept(stream) : server.emit('connection', stream))
-      brokers.push({ host, isUp: () => host.running, accept })
-    }
-    await story({ ...tools, brokers })
-  })
+export function withGateways(open, story, options) {
+  return withMesh(
+    3,
+    async (tools) => {
+      const brokers = []
+      for (const host of tools.hosts) {
+        const { listener, server } = await on(host, (peer) => open({ peer }))
+        const accept = (stream) => (listener ? listener.accept(stream) : server.emit('connection', stream))
+        brokers.push({ host, isUp: () => host.running, accept })
+      }
+      await story({ ...tools, brokers })
+    },
+    options,
+  )
 }
 
 /** Each fault returns a function that ends it. */

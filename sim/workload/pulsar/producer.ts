@@ -1,12 +1,14 @@
 /** A Pulsar producer. Like the real clients, it sends all messages without a receipt again on each new connection. */
 import { background } from '../../background.ts'
 import { Rng } from '../../world/random.ts'
-import type { PulsarConnection } from './connection.ts'
+import type { PulsarConnection, PulsarEvents } from './connection.ts'
 import type { PulsarPlan } from './draw.ts'
 import { type PulsarMessage, pulsarTopic } from './history.ts'
 import { connect, type Site } from './site.ts'
 
 const openMsMin = 3_000
+/** The time in which the peers usually start. */
+const startMs = 2_000
 
 export class PulsarProducer {
   readonly #site: Site
@@ -29,6 +31,7 @@ export class PulsarProducer {
   async run(): Promise<void> {
     const { world, history, plan } = this.#site
     history.pulsar.unfinished.add(this.#name)
+    await world.sleep(startMs)
     background(this.#stayConnected())
     while (history.now < plan.safetyMs || this.#pending.length > 0) {
       if (history.now < plan.safetyMs) this.#add()
@@ -58,9 +61,9 @@ export class PulsarProducer {
   async #stayConnected(): Promise<void> {
     const request = { topic: pulsarTopic, producerId: 0, requestId: 0, name: this.#name, isNameChosen: false }
     while (this.#site.history.pulsar.unfinished.has(this.#name)) {
-      const connection = await connect(this.#site, this.#random, {
-        onReceipt: (...receipt) => this.#onReceipt(...receipt),
-      })
+      const events: PulsarEvents = { onReceipt: (...receipt) => this.#onReceipt(...receipt) }
+      const home = this.#connections === 0 ? this.#plan.home : undefined
+      const connection = await connect(this.#site, this.#random, events, home)
       if (!(await connection.open('producer', request, Math.max(openMsMin, this.#patienceMs)))) continue
       this.#connection = connection
       this.#connections++

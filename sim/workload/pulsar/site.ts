@@ -14,11 +14,17 @@ export interface Site {
   readonly brokers: ReadonlyMap<string, Broker>
 }
 
-/** Waits for a moment, and connects to any running peer. */
-export async function connect({ world, brokers }: Site, random: Rng, events: PulsarEvents): Promise<PulsarConnection> {
+/** Waits for a moment, and connects to the peer `home` if it runs, or else to any running peer. */
+export async function connect(
+  { world, brokers }: Site,
+  random: Rng,
+  events: PulsarEvents,
+  home?: string,
+): Promise<PulsarConnection> {
   for (;;) {
     await world.sleep(random.pick([10, 500]))
     const running = [...brokers.values()].filter((broker) => broker.isUp())
-    if (running.length > 0) return new PulsarConnection(random.pick(running), random, events)
+    if (running.length === 0) continue
+    return new PulsarConnection(running.find(({ host }) => host.name === home) ?? random.pick(running), random, events)
   }
 }

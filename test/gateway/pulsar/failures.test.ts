@@ -20,22 +20,27 @@ async function producerAt(broker) {
 test(
   'no entry is stored behind an entry that has failed',
   () =>
-    withGateways(openPulsar, async (tools) => {
-      const { world } = tools
-      const [leader, follower] = await leaderFirst(tools, topic)
-      const { connection, send } = await producerAt(follower)
-      // The first entries of the cut wait for their answer, while later entries fail for lack of a leader.
-      for (let number = 0; number < 250; number++) {
-        if (number === 10) cutOff(world, follower.host)
-        if (number === 145) cutOff(world)
-        send(number)
-        await world.sleep(100)
-      }
-      await world.sleep(30_000)
-      const stored = (await valuesIn(leader, topic)).map(Number)
-      assert.ok(stored.length >= 10 && connection.isClosed)
-      assert.equal(stored, [...stored.keys()])
-    }),
+    withGateways(
+      openPulsar,
+      async (tools) => {
+        const { world } = tools
+        const [leader, follower] = await leaderFirst(tools, topic)
+        const { connection, send } = await producerAt(follower)
+        // The first entries of the cut time out, and a new link opens while the next entries are still waiting.
+        for (let number = 0; number < 160; number++) {
+          if (number === 10) cutOff(world, follower.host)
+          if (number === 140) world.network.reset(follower.host.name, leader.host.name)
+          if (number === 140) cutOff(world)
+          send(number)
+          await world.sleep(50)
+        }
+        await world.sleep(15_000)
+        const stored = (await valuesIn(leader, topic)).map(Number)
+        assert.ok(stored.length >= 9 && connection.isClosed)
+        assert.equal(stored, [...stored.keys()])
+      },
+      { strain: { bounds: { confirmTimeoutMs: 6_000 } } },
+    ),
   slow,
 )
 
