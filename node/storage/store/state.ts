@@ -14,7 +14,15 @@ import { makeFolder } from './disk.ts'
 import { folderNotCreated } from './folder-access.ts'
 import { isDiskFull } from './log-tail.ts'
 import { freeBytesAt, keepReserve, spendReserve } from './reserve.ts'
-import { finishReplacing, lacksCurrent, linkFiles, newDraft, replaceWithDraft, unlinkFiles } from './state/files.ts'
+import {
+  finishReplacing,
+  lacksCurrent,
+  linkFiles,
+  newDraft,
+  removeFatalTables,
+  replaceWithDraft,
+  unlinkFiles,
+} from './state/files.ts'
 import { compactCleared, compactWhenQuiet, tableBytesMax } from './state-compaction.ts'
 import { StateRoom } from './state-room.ts'
 
@@ -75,6 +83,7 @@ export async function openState(folder: string | null, clock?: Clock): Promise<S
 
 async function openFiles(path: string): Promise<Level & { files: StateFiles }> {
   await finishReplacing(path)
+  await removeFatalTables(path)
   await linkFiles(path)
   let wasRepaired = false
   const repair = async () => {

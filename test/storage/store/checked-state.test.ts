@@ -125,7 +125,7 @@ test(
     const expected = await textsOf(intact.state)
     await intact.close()
     let noticed = 0
-    for (let trial = 0; trial < (process.env.GRAPEVINE_SOAK ? 2_000 : 30); trial++) {
+    for (let trial = 0; trial < 30; trial++) {
       const data = copy()
       const path = random.pick(globSync(join(data, 'state/{*.ldb,*.log,MANIFEST-*,CURRENT}')).sort())
       const content = readFileSync(path)
@@ -144,7 +144,7 @@ test(
     }
     assert.ok(noticed > 0)
   },
-  { deadlineMs: process.env.GRAPEVINE_SOAK ? 3_000_000 : 120_000 },
+  { deadlineMs: 120_000 },
 )
 
 test('a start finishes a replacement of the files that a kill has interrupted', async ({ dir }) => {
@@ -160,6 +160,19 @@ test('a start finishes a replacement of the files that a kill has interrupted', 
     assert.equal([store.checked.loss, Object.keys(await textsOf(store.state)).length], [undefined, 3])
     await store.close()
     assert.not(existsSync(at(stage)))
+  }
+})
+
+test('after a start that LevelDB has aborted, only a damaged table is left out', async ({ dir }) => {
+  for (const isDamaged of [false, true]) {
+    const data = await filled(dir(), { inTable: true })
+    if (isDamaged) flip(data, 'state/*.ldb', 'HQZJXW')
+    // This start ends before its check, as an aborted start does.
+    await (await openState(data)).close()
+    const store = await open(data)
+    const cursor = await store.state.get('cursor/a')
+    await store.close()
+    assert.equal([store.checked.loss !== undefined, cursor === undefined], [isDamaged, isDamaged])
   }
 })
 

@@ -10,6 +10,7 @@ import { cp, link, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:
 import { join } from 'node:path'
 import { expecting, isSystemError } from '../../../base/tasks.ts'
 import { makeFolder, syncFolder } from '../disk.ts'
+import { isTableIntact } from './table.ts'
 
 const levelFile = /^(\d+\.(log|ldb|sst)|MANIFEST-\d+|CURRENT)$/
 /** `lost` has the files that LevelDB's repair has given up. */
@@ -22,6 +23,18 @@ export async function linkFiles(path: string): Promise<void> {
   const names = await levelFilesIn(path)
   if (names.length > 0) await mkdir(join(path, found)).catch(expecting(isSystemError))
   for (const name of names) await link(join(path, name), join(path, found, name)).catch(expecting(isSystemError))
+}
+
+/**
+ * Some damage in a table makes LevelDB abort the process. If an earlier start has ended before its check did, the
+ * damaged tables are therefore removed. Their links remain, and the check then finds the missing rows.
+ */
+export async function removeFatalTables(path: string): Promise<void> {
+  const linked = (await readdir(join(path, found)).catch(expecting('ENOENT'))) ?? []
+  for (const name of linked.filter((each) => /\.(ldb|sst)$/.test(each))) {
+    const table = await readFile(join(path, name)).catch(expecting(isSystemError))
+    if (table !== undefined && !isTableIntact(table)) await rm(join(path, name))
+  }
 }
 
 export async function unlinkFiles(path: string): Promise<void> {
