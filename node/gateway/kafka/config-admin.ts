@@ -3,7 +3,16 @@
 import { limits } from '../../base/limits.ts'
 import { type LogStoredSettings, retentionTime } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
-import { type Configs, type ConfigTable, checked, configOf, configsOf, consistent, settingsOf } from './configs.ts'
+import {
+  type Configs,
+  type ConfigTable,
+  checked,
+  configOf,
+  configsOf,
+  consistent,
+  keepingUnlimited,
+  settingsOf,
+} from './configs.ts'
 import { attempt, fail, ofAdministration } from './errors.ts'
 import { brokerConfigs, configTypes, groupConfigs, listIn, topicConfigs } from './options.ts'
 import { each, type Handlers, isTopicName, mayOnCluster, requireCluster, type Session, topicOf } from './session.ts'
@@ -113,7 +122,8 @@ async function alter(session: Session, resource: Resource, alteration: Alteratio
       consistent(settingsOf(changed(topicConfigs, new Map()), {}))
     const log = logOf(session, resource, 'alterConfigs')
     const settings = consistent(settingsOf(changed(topicConfigs, configsOf(log.settings)), log.settings))
-    if (!isOnlyChecked) await log.configure(settings)
+    const namesRetention = changes.some((change) => change.name === 'retention.ms')
+    if (!isOnlyChecked) await log.configure(namesRetention ? settings : keepingUnlimited(settings, log.settings))
   }
   return {}
 }

@@ -93,3 +93,13 @@ export function configsOf(settings: LogStoredSettings): Map<string, string> {
   if (expiresByRecordTime !== undefined) configs.set(retentionTime, expiresByRecordTime ? 'record' : 'storage')
   return configs
 }
+
+/**
+ * Adjusts the result of a change that does not name `retention.ms`. Unlimited retention that no Kafka client has set is
+ * the log's own default, and must not turn into Kafka's seven days.
+ */
+export function keepingUnlimited(after: LogStoredSettings, before: LogStoredSettings): LogStoredSettings {
+  if (before.properties?.['retention.ms'] !== undefined || configsOf(before).get('retention.ms') !== '-1') return after
+  const { 'retention.ms': _, ...properties } = after.properties ?? {}
+  return { ...after, maxAgeMs: undefined, properties }
+}

@@ -2,7 +2,15 @@
 import { limits } from '../../base/limits.ts'
 import type { NewLog } from '../../broker/logs.ts'
 import { anybody } from '../../broker/permissions.ts'
-import { type Configs, type ConfigTable, configsOf, consistent, defaultsOf, settingsOf } from './configs.ts'
+import {
+  type Configs,
+  type ConfigTable,
+  configsOf,
+  consistent,
+  defaultsOf,
+  keepingUnlimited,
+  settingsOf,
+} from './configs.ts'
 import { brokerConfigs, groupConfigs } from './options.ts'
 import type { Session } from './session.ts'
 
@@ -49,7 +57,10 @@ export async function alterBrokerConfigs(session: Session, configs: Configs, isO
       .slice(at, at + limits.kafkaCreatingMax)
       .filter(({ settings }) => settings.properties !== undefined && !isSame(settings.defaults, defaults))
     await Promise.all(
-      outdated.map((log) => log.configure(settingsOf(configsOf(log.settings), { ...log.settings, defaults }))),
+      outdated.map((log) => {
+        const { settings } = log
+        return log.configure(keepingUnlimited(settingsOf(configsOf(settings), { ...settings, defaults }), settings))
+      }),
     )
   }
 }

@@ -285,4 +285,27 @@ test('configs that cannot have their effect are refused, and a default yields to
   assert.equal(await configsOf(client, 'broker', ''), { 'log.retention.bytes': String(2 ** 22) })
 })
 
+test('a log keeps its unlimited retention until a client names retention.ms', async ({ use }) => {
+  const peer = await peerOf(use)
+  const client = await connect(use, await addressOf(use, peer))
+  const retentionOf = async (name) => (await peer.log(name).settings()).retention
+  const replaceConfigs = async (resourceName) => {
+    const resources = [{ resourceType: 2, resourceName, configs: [{ name: 'compression.type', value: 'gzip' }] }]
+    assert.is((await client.send('alterConfigs', { resources })).responses[0].errorCode, 0)
+  }
+  await peer.log('native').create()
+  await replaceConfigs('native')
+  await alter(client, 'topic', 'native', { 'segment.ms': hour })
+  await alter(client, 'broker', '', { 'log.retention.ms': hour })
+  await replaceConfigs('native')
+  assert.equal(await retentionOf('native'), {})
+  assert.is((await configsOf(client, 'topic', 'native'))['retention.ms'], '-1')
+  await alter(client, 'topic', 'native', { 'retention.ms': null })
+  assert.equal(await retentionOf('native'), { maxAgeMs: hour })
+  // As in Kafka, the old request resets a config that a client has set.
+  await create(client, 'topic', { 'retention.ms': -1 })
+  await replaceConfigs('topic')
+  assert.equal(await retentionOf('topic'), { maxAgeMs: hour })
+})
+
 test.run()
