@@ -80,7 +80,7 @@ export async function place() {
         onBeatWritten: () => {},
       },
       presence: { cards: () => [], carriersOf: () => [], onChange: () => () => {} },
-      registry: { deletedAt: () => 0 },
+      registry: { deletedAt: () => 0, setParent: () => undefined },
       clock,
       onMisbehaved: (by: string) => void blamed.push(by),
       onLimit: (limit: string) => {
