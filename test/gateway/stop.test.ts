@@ -1,11 +1,14 @@
 /** A peer that stops closes connections. It never says that a queue is gone, or clients would not resume elsewhere. */
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/base/limits.ts'
+import { startGateway } from '../../node/gateway/http/server.ts'
 import { serveMqtt } from '../../node/mqtt.ts'
 import { servePulsar } from '../../node/pulsar.ts'
 import { serveStomp } from '../../node/stomp.ts'
-import { eventsOf } from '../helper/mesh.ts'
+import { eventsOf, peerOf } from '../helper/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { conditionOf, connectTo as connectAmqp10, inboxOf } from './amqp10/client.ts'
@@ -85,6 +88,33 @@ test('a peer with an exclusive queue survives the time between its drain and its
   // The peer tries to read its inbox again after this time.
   await sleep(limits.groupRetryMs + 100)
   assert.not(events.some(({ type }) => type === 'task-failed'))
+})
+
+test('the local API closes, although a client asks for a WebSocket at that moment', async ({ use }) => {
+  const gateway = await startGateway({ peer: await peerOf(use) })
+  const [host, port] = gateway.address.split(':')
+  const request = [
+    'GET /v1/consume HTTP/1.1',
+    `Host: ${gateway.address}`,
+    `Authorization: Bearer ${gateway.token}`,
+    'Connection: Upgrade',
+    'Upgrade: websocket',
+    'Sec-WebSocket-Version: 13',
+    `Sec-WebSocket-Key: ${Buffer.alloc(16).toString('base64')}\r\n\r\n`,
+  ].join('\r\n')
+  const [late, open] = [0, 1].map(() => connect(Number(port), host).on('error', () => undefined))
+  for (const socket of [late, open]) use(() => void socket.destroy())
+  // Ending an open WebSocket takes a turn of the event loop, in which the other request arrives.
+  late.write(request.slice(0, 20))
+  open.write(request)
+  await once(open, 'data')
+  await sleep(20)
+  late.write(request.slice(20))
+  let isClosed = false
+  void gateway.close().then(() => {
+    isClosed = true
+  })
+  await until(() => isClosed, 5_000, 'the API has closed')
 })
 
 test.run()

@@ -102,6 +102,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
       handleProtocols: (protocols) => protocols.has(socketProtocol) && socketProtocol,
     },
     preClose: (done) => {
+      // A closing Fastify refuses an upgrade without closing its socket, and would then wait for that socket for ever.
+      app.server.removeAllListeners('upgrade')
       for (const client of app.websocketServer.clients) client.terminate()
       app.websocketServer.close(() => done())
     },
