@@ -3,7 +3,7 @@
  * is short, and closing. Each protocol supplies a `Conversation`, which reads and writes its frames.
  */
 
-import { afterAwake, afterBoth } from '../../base/async.ts'
+import { afterAwake, afterBoth, Wakeup, waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { ConnectionInfo, Multiplexed, OpenConnection } from '../../broker/connections.ts'
 import { BrokerError, brokerErrors } from '../../broker/errors.ts'
@@ -83,6 +83,8 @@ export class ClientConnection implements OpenConnection {
   /** Empty before the login, and if the client can use several namespaces. */
   #soleNamespace = ''
   #login: Login | undefined
+  #heartbeat: Heartbeat | undefined
+  readonly #nextInput = new Wakeup()
   #timer: Timer
   #hangUp: Timer | undefined
   #lastActivityAt: number
@@ -154,6 +156,12 @@ export class ClientConnection implements OpenConnection {
     return { at: this.#attendance.heardAt, isPrompt: this.#attendance.isPrompt }
   }
 
+  /** Sends a heartbeat, and waits a moment for any input. This is for protocols whose clients answer heartbeats. */
+  ping(): Promise<void> {
+    this.#heartbeat?.send()
+    return waitAtMost(this.clock, limits.clientPromptMs, this.#nextInput.next())
+  }
+
   /** Whether the client left before this peer got to its input. Only the input that expects no answer still counts. */
   get isAbandoned(): boolean {
     return this.#attendance.isAbandoned
@@ -201,6 +209,7 @@ export class ClientConnection implements OpenConnection {
 
   #beat(heartbeat: Heartbeat | undefined): void {
     this.#timer.cancel()
+    this.#heartbeat = heartbeat
     this.#lastBeatAt = this.clock.now()
     if (heartbeat !== undefined) this.#timer = this.clock.every(heartbeat.ms / 2, () => this.#onHeartbeat(heartbeat))
   }
@@ -335,6 +344,7 @@ export class ClientConnection implements OpenConnection {
     if (this.#input.hasEnded) this.#attendance.onLeftBehind()
     const namespace = this.#soleNamespace
     this.conversation.onData(chunk)
+    this.#nextInput.wake()
     if (namespace !== '' && !this.#isEnding) this.#throttle.collect(namespace, chunk.length)
   }
 

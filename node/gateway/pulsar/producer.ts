@@ -63,6 +63,7 @@ export class Producer {
     const turns = new Turns({
       isGone: () => session.client.isEnding || this.#open === undefined,
       heard: () => session.client.heard,
+      ping: () => session.client.ping(),
       stopsAfter: (error) => this.#mustResend(error, true),
     })
     this.#origin = { turns, subject: `p${this.#producer.toString(36)}` }

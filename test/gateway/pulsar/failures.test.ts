@@ -68,6 +68,24 @@ test(
 )
 
 test(
+  'a producer that waits in silence for a new leader stays open',
+  () =>
+    withGateways(openPulsar, async (tools) => {
+      const { world } = tools
+      const [leader, follower] = await leaderFirst(tools, topic)
+      const { connection, send } = await producerAt(follower)
+      send(0)
+      await world.sleep(1_000)
+      cutOff(world, leader.host)
+      send(1)
+      await world.sleep(15_000)
+      assert.is(connection.isClosed, false)
+      assert.equal(await valuesIn(follower, topic), ['0', '1'])
+    }),
+  slow,
+)
+
+test(
   'a return that is repeated at a new leader does not take the message from its next consumer',
   () =>
     withGateways(openPulsar, async (tools) => {

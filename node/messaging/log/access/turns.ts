@@ -19,6 +19,8 @@ export interface Caller {
   isGone(): boolean
   /** When the client was last known to be sending, and whether that was within `limits.clientPromptMs`. */
   heard(): { readonly at: number; readonly isPrompt: boolean }
+  /** Asks a silent client for a sign of life. Resolves when it has come, or is overdue. */
+  ping?(): Promise<void>
   /** Whether all later requests must fail too, because the client will send them again after this error. */
   stopsAfter?(error: unknown): boolean
 }
@@ -115,10 +117,16 @@ class Lane {
     const [first] = this.#ticket === undefined && this.#busy === 0 ? this.#entries : []
     if (first !== undefined)
       this.#await(
-        first.issue(),
+        this.#issue(first),
         (error) => this.#failWaiting(error),
         (issued) => this.#onIssued(issued),
       )
+  }
+
+  async #issue({ issue }: Entry): Promise<Issued> {
+    const issued = await issue()
+    if (!issued.isEmpty && !this.#caller.heard().isPrompt && !this.#caller.isGone()) await this.#caller.ping?.()
+    return issued
   }
 
   #onIssued({ ticket, isEmpty }: Issued): void {
