@@ -25,9 +25,10 @@ export class Pulsar implements Judge {
     const log = [...entries].sort(([a], [b]) => a - b).map(([, entry]) => entry)
     const ofProducers = [...Map.groupBy(log, ({ message }) => message.producer).values()]
     const found = [...wrong, ...ofProducers.flatMap(disordered)].filter(({ at }) => at < this.#lostAt)
+    const at = found[0]?.at ?? 0
     return [
       ...minorityCommits(this.#evidence, this.#commits()),
-      ...some(found, ({ text }) => text).map((text): Violation => ({ promise: 'G9', at: 0, text, ids: [] })),
+      ...some(found, ({ text }) => text).map((text): Violation => ({ promise: 'G9', at, text, ids: [] })),
     ]
   }
 

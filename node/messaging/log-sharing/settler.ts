@@ -32,7 +32,7 @@ export class Settler extends Rounds<GroupRound> {
 
   /** The offsets whose settlement the leader has not confirmed. A new leader must not lend them to anybody else. */
   get unconfirmed(): OffsetRange[] {
-    return this.rounds.flatMap(({ acks, returns }) => [...acks.ranges(), ...returns.flatMap(({ ranges }) => ranges)])
+    return this.rounds.flatMap(offsetsOf)
   }
 
   ack(ranges: readonly OffsetRange[], transaction?: AcksInTransaction): Promise<void> {
@@ -62,6 +62,21 @@ export class Settler extends Rounds<GroupRound> {
   }
 
   protected send(round: GroupRound): Promise<void> {
-    return this.#send(() => ({ acks: round.acks.ranges(), returns: round.returns, transaction: round.transaction }))
+    return this.#send(() => ({
+      acks: round.acks.ranges(),
+      returns: this.#returnsOf(round),
+      transaction: round.transaction,
+    }))
   }
+
+  /** Omits the records that were lent again and await a later round. A new leader would take them back twice. */
+  #returnsOf({ returns }: GroupRound): Return[] {
+    if (returns.length === 0 || this.rounds.length === 1) return returns
+    const later = new OffsetSet(this.rounds.slice(1).flatMap(offsetsOf))
+    return returns.map((each) => ({ ...each, ranges: each.ranges.flatMap((range) => later.gaps(...range)) }))
+  }
+}
+
+function offsetsOf({ acks, returns }: GroupRound): OffsetRange[] {
+  return [...acks.ranges(), ...returns.flatMap(({ ranges }) => ranges)]
 }

@@ -6,6 +6,7 @@ import { murmur3 } from '../../../node/messaging/log/access/key-hash.ts'
 import { OffsetSet } from '../../../node/messaging/log-progress/offset-set.ts'
 import { decodePage, encodePage, pageOf } from '../../../node/messaging/log-progress/pages.ts'
 import { Delays } from '../../../node/messaging/log-sharing/delays.ts'
+import { Settler } from '../../../node/messaging/log-sharing/settler.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('log sharing')
@@ -90,6 +91,21 @@ test('delays end in the order of their times', () => {
 test('keys have the published values of MurmurHash3', () => {
   const hashes = ['', 'hello', 'The quick brown fox jumps over the lazy dog'].map((key) => murmur3(Buffer.from(key)))
   assert.equal(hashes, [0, 0x248bfa47, 0x2e4ff723])
+})
+
+test('a repeated return omits the records that were lent again and settled since', async () => {
+  const [calling, answer] = [Promise.withResolvers(), Promise.withResolvers()]
+  const settler = new Settler((settlements) => {
+    calling.resolve(settlements)
+    return answer.promise
+  })
+  const giveBack = (...range) => settler.giveBack({ ranges: [range], delayMs: 0, isFailure: true })
+  const first = giveBack(0, 3)
+  const settlements = await calling.promise
+  const later = [giveBack(0, 1), settler.ack([[2, 3]])]
+  assert.equal(offsetsIn(settlements().returns[0].ranges), [1])
+  answer.resolve()
+  await Promise.all([first, ...later])
 })
 
 test.run()
