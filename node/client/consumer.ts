@@ -51,6 +51,7 @@ export interface GroupRef extends GroupOpening {
 export interface ConsumerParts extends GroupRef {
   link: Link
   codec: Codec
+  optionsFor(isAgain: boolean): GroupRef['options'] | Promise<GroupRef['options']>
 }
 
 export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
@@ -78,7 +79,7 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
     this.endOn(signal)
     if (!this.isOver)
       this.#stream = new Stream(parts.link, {
-        opening: () => this.#opening(),
+        opening: (isAgain) => this.#opening(isAgain),
         onText: (text) => this.#onText(text),
         onFrame: (bytes) => this.#onFrame(bytes),
         onLost: (reason) => this.#onLost(reason),
@@ -104,15 +105,13 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
     this.#fail(connectionLost())
   }
 
-  #opening(): Opening {
-    const { topic, group, options, queue, log } = this.#parts
+  async #opening(isAgain: boolean): Promise<Opening> {
+    const { topic, group, queue, log, optionsFor } = this.#parts
+    const options = await optionsFor(isAgain)
     const { from = 'latest' } = options
     // A restarted peer may have lost the group, and would recreate it at `latest`. Pass the time at which we first
     // joined instead, so that the new group misses no records.
-    const start =
-      this.#stream !== undefined && this.#stream.connection > 0 && !queue && from === 'latest'
-        ? { from: this.#begun }
-        : {}
+    const start = isAgain && !queue && from === 'latest' ? { from: this.#begun } : {}
     const first = {
       topic,
       group,

@@ -10,10 +10,14 @@ import { errorOf } from '../gateway/http/failures.ts'
 import type { RemoteOwner } from './owner.ts'
 import { Stream } from './stream.ts'
 
-export function remoteEvents<E>(owner: RemoteOwner, path: SocketPath, first?: object): AsyncIterable<E> {
+export function remoteEvents<E>(
+  owner: RemoteOwner,
+  path: SocketPath,
+  first?: (isAgain: boolean) => object | Promise<object>,
+): AsyncIterable<E> {
   const inbox = new Inbox<E>(limits.eventsMax)
   const stream = new Stream(owner.link, {
-    opening: () => ({ path, ...(first && { first }) }),
+    opening: async (isAgain) => ({ path, ...(first && { first: await first(isAgain) }) }),
     onText: (text) => {
       const event = JSON.parse(text)
       if (event.type === 'error') stream.fail(errorOf(event, 500))

@@ -28,13 +28,15 @@ import type { RemoteOwner } from './owner.ts'
 import { SettingsSender } from './settings-sender.ts'
 import { runTask } from './tasks.ts'
 
+type Opening = Omit<GroupRef, 'options'> & { options: Record<string, unknown> }
+
 export class RemoteGroup<T> implements Group<T> {
   readonly topic: TopicName
   readonly name: string
   readonly #owner: RemoteOwner
   readonly #codec: Codec
   readonly #ref: GroupRef
-  readonly #settings: SettingsSender<GroupRef['options']>
+  readonly #settings: SettingsSender
   readonly #consumers = new Set<RemoteConsumer<T>>()
 
   constructor(owner: RemoteOwner, codec: Codec, ref: GroupRef) {
@@ -43,7 +45,7 @@ export class RemoteGroup<T> implements Group<T> {
     this.#owner = owner
     this.#codec = codec
     this.#ref = ref
-    this.#settings = new SettingsSender(ref.options)
+    this.#settings = new SettingsSender(owner, ref)
   }
 
   consume(options: ConsumeOptions = {}): RemoteConsumer<T> {
@@ -52,7 +54,7 @@ export class RemoteGroup<T> implements Group<T> {
     const { concurrency, signal } = options
     if (concurrency !== undefined) checkConcurrency(concurrency, 'unlimited')
     checkSignal(signal)
-    const parts = { ...this.#ref, link: this.#owner.link, codec: this.#codec }
+    const parts = { ...this.#ref, link: this.#owner.link, codec: this.#codec, optionsFor: this.#settings.forStream() }
     const consumer = this.#owner.adopt(new RemoteConsumer<T>(parts, options))
     this.#consumers.add(consumer)
     const release = () => {
@@ -65,46 +67,53 @@ export class RemoteGroup<T> implements Group<T> {
 
   async status(): Promise<GroupStatus> {
     this.#owner.assertOpen()
-    return this.#settings.track(this.#owner.link.ask('POST /v1/group', this.#opening()))
+    return this.#ask((opening) => this.#owner.link.ask('POST /v1/group', opening))
   }
 
   async seek(to: GroupPosition): Promise<void> {
     this.#owner.assertOpen()
-    const asked = { ...this.#opening(), to: wirePosition(checkPosition(to)) }
-    await this.#settings.track(this.#owner.link.ask('POST /v1/group/seek', asked))
+    const position = wirePosition(checkPosition(to))
+    await this.#ask((opening) => this.#owner.link.ask('POST /v1/group/seek', { ...opening, to: position }))
   }
 
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
     const max = Math.min(checkMax('browse', options, browseMax), Number.MAX_SAFE_INTEGER)
     this.#owner.assertOpen()
-    const asked = { ...this.#opening(), max }
-    const { records } = await this.#settings.track(this.#owner.link.ask('POST /v1/group/dead', asked))
+    const { records } = await this.#ask((opening) => this.#owner.link.ask('POST /v1/group/dead', { ...opening, max }))
     return lettersOf(records, this.#codec)
   }
 
   async redrive(options: RedriveOptions = {}): Promise<number> {
     const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     this.#owner.assertOpen()
-    const asked = { ...this.#opening(), ids: checkIds(options), ...(Number.isFinite(max) && { max }) }
-    return (await this.#settings.track(this.#owner.link.ask('POST /v1/group/redrive', asked))).count
+    const asked = { ids: checkIds(options), ...(Number.isFinite(max) && { max }) }
+    return (await this.#ask((opening) => this.#owner.link.ask('POST /v1/group/redrive', { ...opening, ...asked })))
+      .count
   }
 
   async delete(): Promise<void> {
     this.#owner.assertOpen()
-    await this.#settings.track(this.#owner.link.ask('POST /v1/group/delete', this.#opening()))
+    await this.#ask((opening) => this.#owner.link.ask('POST /v1/group/delete', opening))
   }
 
   events(): AsyncIterable<GroupEvent> {
     this.#owner.assertOpen()
-    return remoteEvents(this.#owner, '/v1/group-events', this.#opening())
+    const optionsFor = this.#settings.forStream()
+    return remoteEvents(this.#owner, '/v1/group-events', async (isAgain) =>
+      this.#openingWith(await optionsFor(isAgain)),
+    )
   }
 
   async drain(): Promise<void> {
     await Promise.all([...this.#consumers].map((consumer) => consumer.drain()))
   }
 
-  #opening() {
-    return { ...this.#ref, options: wireOptions(this.#settings.options) }
+  #ask<R>(ask: (opening: Opening) => Promise<R>): Promise<R> {
+    return this.#settings.send((options) => ask(this.#openingWith(options)))
+  }
+
+  #openingWith(options: GroupRef['options']): Opening {
+    return { ...this.#ref, options: wireOptions(options) }
   }
 }
 

@@ -71,7 +71,7 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
   events(): AsyncIterable<GroupEvent> {
     this.#owner.assertOpen()
     const { log: topic, name: group } = this
-    return remoteEvents(this.#owner, '/v1/group-events', { topic, group, options: {}, log: true })
+    return remoteEvents(this.#owner, '/v1/group-events', () => ({ topic, group, options: {}, log: true }))
   }
 
   async delete(): Promise<void> {

@@ -1,5 +1,5 @@
 /** The interface through which topics, groups, queues and logs use the client that created them. */
-import type { AppendOptions, LogPlace, PublishOptions, Receipt } from '../base/types.ts'
+import type { AppendOptions, LogPlace, PeerId, PublishOptions, Receipt } from '../base/types.ts'
 import type { Link } from './link.ts'
 import type { RemoteSender } from './sender.ts'
 import type { Ask } from './socket.ts'
@@ -9,6 +9,7 @@ export type ConfirmOptions = Pick<PublishOptions, 'confirm' | 'timeoutMs'>
 export type PlaceOptions = Pick<AppendOptions, 'partition' | 'expect' | 'timeoutMs'>
 
 export interface RemoteOwner {
+  readonly id: PeerId
   readonly link: Link
   /** Rejects with `PeerClosed` if the client is closed. */
   readonly ask: Ask

@@ -25,7 +25,7 @@ import type {
 } from '../base/types.ts'
 import { checkNames, confirmOptionsOf } from '../base/validate.ts'
 import { buffer } from '../base/wire/bytes.ts'
-import type { Input } from '../gateway/http/api/api.ts'
+import type { Answer, Input, Route } from '../gateway/http/api/api.ts'
 import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
 import { receivedHead, usualReceipt } from '../gateway/http/delivery-frame.ts'
 import { apiErrors } from '../gateway/http/failures.ts'
@@ -54,7 +54,7 @@ import { ReceiptSettling, type Received, RemoteQueueRecord, type Settle } from '
 import { ReceiptAcks } from './receipt-acks.ts'
 import type { SendChecks } from './send-checks.ts'
 import { SettingsSender } from './settings-sender.ts'
-import { type Ask, connectionClosed } from './socket.ts'
+import { type Asked, connectionClosed } from './socket.ts'
 import { runTask } from './tasks.ts'
 import { copyOf, recordOf } from './topic.ts'
 
@@ -72,7 +72,7 @@ const hasStatus = (error: unknown, status: number) => isError(error, 'ApiFailed'
 export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly name: TopicName
   readonly #parts: RemoteQueueParts<T>
-  readonly #settings: SettingsSender<Omit<QueueOptions, 'codec'>>
+  readonly #settings: SettingsSender
   readonly #group: RemoteGroup<T>
   readonly #acks: ReceiptAcks
   readonly #sharedCreate = singleFlight(this.#create.bind(this))
@@ -82,8 +82,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     this.name = parts.name
     this.#parts = parts
     const { codec: _, ...settings } = parts.options
-    this.#settings = new SettingsSender(settings)
     const ref = { topic: parts.name, group: queueGroup, options: settings, queue: true }
+    this.#settings = new SettingsSender(parts.owner, ref)
     this.#group = new RemoteGroup<T>(parts.owner, parts.codec, ref)
     this.#acks = new ReceiptAcks(
       (receipts) => this.#ask('POST /v1/queue/ack', { ...this.#ref, receipts }),
@@ -201,7 +201,9 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
 
   async #askToReceive(asked: Input<'POST /v1/queue/receive'>, signal: AbortSignal): Promise<Received[]> {
     this.#parts.owner.assertOpen()
-    const answer = await this.#track((link) => link.askFrame('POST /v1/queue/receive', asked, signal))
+    const answer = await this.#track((link, options) =>
+      link.askFrame('POST /v1/queue/receive', { ...asked, options }, signal),
+    )
     // The response is JSON instead of a binary message if it has no records, or if the peer runs an older version. An
     // older peer needs a separate request for each acknowledgement.
     if ('records' in answer)
@@ -330,19 +332,20 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     return { topic: this.name, bytes, codec, key, headers, time, publisher, feed, seq, index, offset }
   }
 
-  readonly #ask: Ask = (route, ...asked) => {
+  #ask<R extends Route>(route: R, body: Input<R>): Promise<Answer<R>> {
     // After `drain()`, the application may still acknowledge or return the records that it received earlier.
     if (route === 'POST /v1/queue/settle' || route === 'POST /v1/queue/ack') this.#parts.owner.assertConnected()
     else this.#parts.owner.assertOpen()
-    return this.#track((link) => link.ask(route, ...asked))
+    return this.#track((link, options) => link.ask(route, ...([Object.assign({}, body, { options })] as Asked<R>)))
   }
 
+  /** `#track` supplies the options. */
   get #ref(): Input<'POST /v1/queue/stats'> {
-    return { queue: this.name, options: this.#settings.options }
+    return { queue: this.name, options: {} }
   }
 
-  #track<R>(ask: (link: Link) => Promise<R>): Promise<R> {
+  #track<R>(ask: (link: Link, options: Omit<QueueOptions, 'codec'>) => Promise<R>): Promise<R> {
     const { owner } = this.#parts
-    return owner.track(this.#settings.track(ask(owner.link)))
+    return owner.track(this.#settings.send((options) => ask(owner.link, options)))
   }
 }

@@ -11,7 +11,7 @@ import { runTask } from './tasks.ts'
 
 export interface StreamParts {
   /** Returns the path to connect to and the first message to send. Called for each connection. */
-  opening(): Opening | Promise<Opening>
+  opening(isAgain: boolean): Opening | Promise<Opening>
   onText(text: string): void
   onFrame?(bytes: Buffer): void
   /** Called when a connection is lost, together with its state. The stream then reconnects, unless it is closed. */
@@ -104,7 +104,7 @@ export class Stream {
       isOver = true
       ended.resolve(reason)
     }
-    const { path, first } = await this.#parts.opening()
+    const { path, first } = await this.#parts.opening(this.#connections > 0)
     if (this.#stop.signal.aborted) return
     const heard = (act: () => void) => {
       try {

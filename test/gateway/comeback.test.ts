@@ -129,6 +129,42 @@ test('consumers, responders, receivers and events go on', async ({ use }) => {
   await consuming
 })
 
+test('a client that reconnects undoes no later setting, and gives its own to a peer that has lost them', async ({
+  use,
+}) => {
+  const { local, gateway, remote } = await place(use)
+  const handlesOf = (peer: Peer, options = {}) => [peer.queue('jobs', options), peer.topic('news').group('g', options)]
+  const settingsOf = (peer: Peer) => {
+    const [queue, group] = handlesOf(peer)
+    return Promise.all([queue.stats(), group.status()].map(async (each) => (await each).settings.maxReceives))
+  }
+  const [queue, group] = handlesOf(remote, { maxReceives: 3 })
+  const had = [queue, group].map((each) => valuesOf(each.consume()))
+  const passes = async (peer: Peer, n: number) => {
+    await Promise.all([peer.queue('jobs').send(n), peer.topic('news').publish(n)])
+    await until(() => had.every(({ values }) => values.at(-1) === n), 15_000, 'they go on')
+    await Promise.all([queue.stats(), group.status()])
+  }
+  const cut = async (open: Gateway) => {
+    await open.close()
+    for (const asked of [() => queue.stats(), () => group.status()]) assert.is(await codeOf(asked()), 'ApiFailed')
+  }
+  await Promise.all([queue.stats(), group.status()])
+  await passes(local, 1)
+  const [laterQueue, laterGroup] = handlesOf(local, { maxReceives: 5 })
+  await Promise.all([laterQueue.stats(), laterGroup.status()])
+  await cut(gateway)
+  const reopened = await again(use, local, gateway)
+  await passes(local, 2)
+  assert.equal(await settingsOf(local), [5, 5])
+  await cut(reopened)
+  const empty = await peerOf(use)
+  assert.equal(await settingsOf(empty), [5, 5])
+  await again(use, empty, gateway)
+  await passes(empty, 3)
+  assert.equal(await settingsOf(empty), [3, 3])
+})
+
 test('who has no more patience ends with an error, and who is closed at once', async ({ use }) => {
   const { gateway, remote, told } = await place(use, { patienceMs: 3_000 })
   const stop = new AbortController()
