@@ -65,6 +65,7 @@ export class Decoder {
     const id = failed && framedIdOf(failed.value)
     if (id === undefined) return
     await schemas.byId(id).catch((error) => {
+      if (isError(error, 'SchemaRefused')) return
       if (!isError(error, 'NoSchema')) throw error
       if (this.#unknownIds.size === 0) this.#unknownSince = performance.now()
       this.#unknownIds.add(id)

@@ -104,8 +104,8 @@ export class ScopeSchemas {
     return this.#schemas.get(subject, version, withDeleted)
   }
 
-  withId(id: number): Promise<Version[]> {
-    return this.#schemas.withId(id, ({ subject }) => this.may('see', subject))
+  withId(id: number, subject?: string): Promise<Version[]> {
+    return this.#schemas.withId(id, (version) => this.may('see', version.subject), subject)
   }
 
   async referrersOf({ subject, version }: Version): Promise<Version[]> {

@@ -98,7 +98,7 @@ export function forPulsarConsumer(
   return scope.schemas().then(async (schemas) => {
     const versions = await schemas
       .withId(id)
-      .catch((error) => (isError(error, 'NoSchema') ? [] : Promise.reject(error)))
+      .catch((error) => (isError(error, 'NoSchema') || isError(error, 'SchemaRefused') ? [] : Promise.reject(error)))
     const found = versions.findLast(({ subject, format }) => subject === subjectOf(log.name) && format === 'avro')
     return found && { payload: value.subarray(framingBytes), version: found.version - 1 }
   })

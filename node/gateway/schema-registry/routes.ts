@@ -184,12 +184,12 @@ function versionOf(call: Call, withDeleted = call.query.deleted): Promise<Versio
 }
 
 async function byId({ schemas, number, query }: Call): Promise<Version> {
-  const versions = await schemas.withId(idIn(number))
+  const versions = await schemas.withId(idIn(number), query.subject)
   return versions.findLast(({ subject }) => subject === query.subject) ?? (versions[0] as Version)
 }
 
 async function usesOfId({ schemas, number, query }: Call): Promise<Version[]> {
-  return (await schemas.withId(idIn(number))).filter(({ isDeleted }) => query.deleted || !isDeleted)
+  return (await schemas.withId(idIn(number), query.subject)).filter(({ isDeleted }) => query.deleted || !isDeleted)
 }
 
 function isListed({ query }: Call, { isDeleted }: Version): boolean {

@@ -27,7 +27,7 @@ import type {
 import { checkSignal, invalidOption } from '../../base/validate.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { rawRecordOf } from '../../base/wire/raw-record.ts'
-import { logTopicOf, parseTopic } from '../../base/wire/topic.ts'
+import { logTopicOf, parseTopic, schemaLogPrefix } from '../../base/wire/topic.ts'
 import type { Appender } from '../log/access/appender.ts'
 import { partitionOfKey } from '../log/access/key-hash.ts'
 import {
@@ -323,8 +323,11 @@ export class PublicLog<T> implements Log<T> {
       throw invalidOption(option, `needs a key index, but log ${this.name} was created without one`)
   }
 
+  /** Of the internal logs, only a superseded log of schemas can be deleted. */
   async delete(): Promise<void> {
-    await this.#logs.delete(await this.#find())
+    const { entries, naming } = this.#logs
+    const entry = this.name.startsWith(schemaLogPrefix) ? await naming.lookUp(this.name) : undefined
+    await this.#logs.delete(entry && entries.summaryOf(entry).isReadOnly ? entry : await this.#find())
   }
 
   /**

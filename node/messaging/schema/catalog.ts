@@ -58,7 +58,7 @@ export type Change =
     })
   | { type: 'delete'; subject: string; versions: readonly number[]; isPermanent: boolean }
   | { type: 'settings'; subject: string; settings: Settings }
-  /** Skips the ids that a forced recovery may have lost. `epoch` is that of the recovery. */
+  /** Skips the ids that a forced recovery may have lost, or a merged cluster has used. `epoch` is the recovery's. */
   | { type: 'skip'; subject: ''; epoch: number; lastId: number }
 
 export class Catalog {

@@ -3,6 +3,7 @@
  * the deletion of versions that are in use. It checks no permissions. See docs/internals/logs.md.
  *
  * - `journal.ts` keeps the changes in an ordered log, and `catalog.ts` is their result.
+ * - `rivals.ts` reads the logs of clusters that have merged into this one.
  * - `compiler.ts` turns a schema into a `Compiled`, which `avro/`, `json/`, `protobuf/` and `pulsar.ts` implement.
  * - `registration.ts` decides about a new schema, with `identity.ts`, `compatibility.ts` and `contract.ts`.
  * - `values.ts` checks and decodes values. `topic/schema-gate.ts` calls it for the names that require a schema.
@@ -17,6 +18,7 @@ import { invalidSchema, noId, noSubject, noVersion, referenced, refused } from '
 import { type Decision, Journal, type JournalParts } from './journal.ts'
 import type { ProtobufSchema } from './protobuf/protobuf.ts'
 import { type RegisterOptions, Registration, requireWritable } from './registration.ts'
+import { Rivals } from './rivals.ts'
 import { Values, type ValuesParts } from './values.ts'
 
 export interface NamespaceSchemasParts extends JournalParts, ValuesParts {
@@ -50,12 +52,14 @@ export interface DeleteOptions {
 export class NamespaceSchemas {
   readonly journal: Journal
   readonly values: Values
+  readonly #rivals: Rivals
   readonly #compiler = new Compiler()
   readonly #parts: NamespaceSchemasParts
 
   constructor(log: TopicName, parts: NamespaceSchemasParts) {
     this.journal = new Journal(log, parts)
-    this.values = new Values(this.journal, this.#compiler, parts)
+    this.#rivals = new Rivals(log, parts)
+    this.values = new Values(this.journal, this.#rivals, this.#compiler, parts)
     this.#parts = parts
   }
 
@@ -86,14 +90,17 @@ export class NamespaceSchemas {
       : noSubject(subject)
   }
 
-  /** Returns the versions that have the schema with this id. Rejects with `NoSchema`. */
-  async withId(id: number, isVisible: (version: Version) => boolean = () => true): Promise<Version[]> {
-    const find = (catalog: Catalog) => {
-      const versions = catalog.withId(id).filter(isVisible)
-      return versions.length > 0 ? versions : undefined
-    }
+  /**
+   * Returns the versions that have the schema with this id. `subject` decides between the ids of merged clusters.
+   * Rejects with `NoSchema` or `SchemaRefused`.
+   */
+  async withId(id: number, isVisible: (version: Version) => boolean, subject?: string): Promise<Version[]> {
+    const visible = (all: readonly Version[]) => (all.some(isVisible) ? all.filter(isVisible) : undefined)
+    const find = (catalog: Catalog) => visible(catalog.withId(id))
     // The schema of an id never changes, so the leader is asked only about unknown ids.
-    const found = find(this.journal.catalog) ?? (await this.lookUp(find))
+    const found = this.#rivals.exist
+      ? await this.lookUp(async (catalog) => visible(await this.#rivals.resolve(id, catalog.withId(id), subject)))
+      : (find(this.journal.catalog) ?? (await this.lookUp(find)))
     if (found === undefined) throw noId(id)
     return found
   }
@@ -124,6 +131,7 @@ export class NamespaceSchemas {
     const source = isRewritten
       ? { ...given, schema: (first.compiled as ProtobufSchema).text(true) ?? given.schema }
       : given
+    await this.#skipRivalIds()
     return this.journal.change(async (catalog) => {
       const candidate =
         isRewritten || source.references.length > 0 ? await this.#compiler.candidate(source, catalog) : first
@@ -137,6 +145,7 @@ export class NamespaceSchemas {
    */
   async declare(subject: string, source: Source, options: DeclareOptions, copy?: Catalog): Promise<boolean> {
     const { id, version, isDeleted } = options
+    if (copy === undefined) await this.#skipRivalIds()
     const make = async <R>(decide: (catalog: Catalog) => Promise<Decision<R>>): Promise<R> => {
       if (copy === undefined) return this.journal.change(decide)
       const { result, change } = await decide(copy)
@@ -219,6 +228,15 @@ export class NamespaceSchemas {
     if (version.format !== 'protobuf' || isBinary === (notation === 'descriptor')) return version.schema
     const compiled = (await this.#compiler.of(version, this.journal.catalog)) as ProtobufSchema
     return isBinary ? (compiled.text() ?? version.schema) : compiled.serialized()
+  }
+
+  async #skipRivalIds(): Promise<void> {
+    if (!this.#rivals.exist) return
+    const lastId = await this.#rivals.lastId()
+    await this.journal.change(({ lastId: own, skippedEpoch: epoch }) => ({
+      result: undefined,
+      change: own < lastId ? { type: 'skip', subject: '', epoch, lastId } : undefined,
+    }))
   }
 
   #registration(

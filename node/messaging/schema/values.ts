@@ -18,6 +18,10 @@ interface Attempt {
   readonly isFramed: boolean
 }
 
+import { isError } from '../../base/errors.ts'
+import { expecting } from '../../base/tasks.ts'
+import type { Rivals } from './rivals.ts'
+
 export interface ValuesParts {
   /** Decides about JSON for an Avro or Protobuf schema, if the subject has no setting for that. */
   toleratesJson(): boolean
@@ -27,14 +31,16 @@ export interface ValuesParts {
 
 export class Values implements SchemaJudge {
   readonly #journal: Journal
+  readonly #rivals: Rivals
   readonly #compiler: Compiler
   readonly #parts: ValuesParts
   /** The steps since the last pause that the sizes of the values do not account for. */
   #excessSteps = 0
   #pausing: Promise<void> | undefined
 
-  constructor(journal: Journal, compiler: Compiler, parts: ValuesParts) {
+  constructor(journal: Journal, rivals: Rivals, compiler: Compiler, parts: ValuesParts) {
     this.#journal = journal
+    this.#rivals = rivals
     this.#compiler = compiler
     this.#parts = parts
   }
@@ -65,7 +71,7 @@ export class Values implements SchemaJudge {
   async decode(subject: string, value: Uint8Array, headers: Headers = {}): Promise<string | null> {
     const { catalog } = this.#journal
     const named = headers[schemaVersionHeader]
-    const version = named ? catalog.find(subject, Number(named) + 1) : catalog.withId(framedIdOf(value) ?? -1)[0]
+    const version = named ? catalog.find(subject, Number(named) + 1) : await this.#framedIn(subject, value)
     if (version === undefined) return null
     const compiled = await this.#compiler.of(version, catalog)
     const payload = buffer(value).subarray(named ? 0 : framingBytes)
@@ -82,6 +88,14 @@ export class Values implements SchemaJudge {
     } finally {
       this.#count(budget.steps, value)
     }
+  }
+
+  async #framedIn(subject: string, value: Uint8Array): Promise<Version | undefined> {
+    const id = framedIdOf(value) ?? -1
+    const own = this.#journal.catalog.withId(id)
+    if (!this.#rivals.exist) return own[0]
+    const isAmbiguous = (error: unknown) => isError(error, 'SchemaRefused')
+    return (await this.#rivals.resolve(id, own, subject).catch(expecting(isAmbiguous)))?.[0]
   }
 
   get #mustPause(): boolean {

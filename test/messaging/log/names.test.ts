@@ -122,4 +122,32 @@ test(
   slow,
 )
 
+test(
+  'when two meshes meet, a schema id never names the schema of the other mesh',
+  () =>
+    withMesh(1, async ({ hosts: [older], add, until }) => {
+      const newer = await add({ join: [] })
+      const register = (host, name, type) =>
+        on(host, (peer) => peer.schemas().register(`${name}-value`, { format: 'avro', schema: `"${type}"` }))
+      await register(older, 'counts', 'int')
+      await register(newer, 'flags', 'boolean')
+      await register(newer, 'names', 'string')
+      await add({ join: [older, newer] })
+      for (const host of [older, newer]) {
+        const byId = (id) => on(host, (peer) => peer.schemas().byId(id)).catch((error) => error)
+        await until(async () => (await byId(1)).code === 'SchemaRefused')
+        assert.is((await byId(2)).schema, '"string"')
+        const decode = (name, ...bytes) =>
+          on(host, (peer) => peer.schemas().decode(name, [{ value: Uint8Array.of(0, 0, 0, 0, ...bytes) }]))
+        const decoded = [await decode('counts', 1, 0), await decode('flags', 1, 0), await decode('other', 1, 0)]
+        assert.equal(decoded.flat(), ['0', 'false', null])
+      }
+      assert.is((await register(older, 'times', 'long')).id, 3)
+      const { message } = await on(older, (peer) => peer.schemas().byId(1)).catch((error) => error)
+      await on(older, (peer) => peer.log(message.split("'")[1]).delete())
+      assert.is((await on(older, (peer) => peer.schemas().byId(1))).schema, '"int"')
+    }),
+  slow,
+)
+
 test.run()

@@ -94,13 +94,13 @@ export class LogEntries {
   /** Finds a log by `name` or by `name@id`. */
   find(name: string): LogEntry | undefined {
     const [base = '', id] = name.split('@')
-    const all = this.#named(base)
+    const all = this.named(base)
     return id === undefined ? all[0] : all.find((entry) => entry.id === id)
   }
 
   /** Returns the summary of a log. If several logs have the same name, all except the oldest are read-only. */
   summaryOf({ name, id, partitions, replicas, keyHash, keyIndex }: LogEntry): LogSummary {
-    const isReadOnly = this.#named(name)[0]?.id !== id
+    const isReadOnly = this.named(name)[0]?.id !== id
     const keys = { ...(keyHash !== undefined && { keyHash }), ...(keyIndex !== undefined && { keyIndex }) }
     return { name: isReadOnly ? `${name}@${id}` : name, partitions, replicas, ...keys, isReadOnly }
   }
@@ -196,7 +196,7 @@ export class LogEntries {
   }
 
   /** Returns the logs with this name, oldest first. */
-  #named(name: string): readonly LogEntry[] {
+  named(name: string): readonly LogEntry[] {
     this.#forgetStale()
     const known = this.#byName.get(name)
     if (known !== undefined) return known
