@@ -11,9 +11,9 @@ export function withGateways(open, story, options) {
     async (tools) => {
       const brokers = []
       for (const host of tools.hosts) {
-        const { listener, server } = await on(host, (peer) => open({ peer }))
+        const { listener, server, cluster } = await on(host, (peer) => open({ peer }))
         const accept = (stream) => (listener ? listener.accept(stream) : server.emit('connection', stream))
-        brokers.push({ host, isUp: () => host.running, accept })
+        brokers.push({ host, isUp: () => host.running, accept, cluster })
       }
       await story({ ...tools, brokers })
     },

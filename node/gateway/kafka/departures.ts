@@ -27,9 +27,9 @@ export class Departures {
   }
 
   /** Omits a peer whose address now belongs to a running peer. */
-  recent(): Endpoint[] {
+  recent(withinMs: number = limits.kafkaDepartedMs): Endpoint[] {
     const all = this.#look()
-    const since = this.#clock.now() - limits.kafkaDepartedMs
+    const since = this.#clock.now() - withinMs
     const inUse = new Set(all.filter(({ isRunning }) => isRunning).map(({ address }) => address))
     return all.filter(({ peer, address }) => !inUse.has(address) && this.#lastSeen(peer) > since)
   }

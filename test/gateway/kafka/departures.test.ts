@@ -2,8 +2,12 @@ import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import type { PeerId } from '../../../node/base/types.ts'
 import { Departures } from '../../../node/gateway/kafka/departures.ts'
+import { openKafka } from '../../../node/streams.ts'
+import { Connection } from '../../../sim/workload/kafka/connection.ts'
+import { cutOff, on } from '../../cluster/claim/mesh.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
+import { leaderFirst, random, withGateways } from '../simulated.ts'
 
 const test = suite('gateway')
 const endpointOf = (peer: string, address: string, isRunning: boolean) => ({ peer: peer as PeerId, address, isRunning })
@@ -30,5 +34,27 @@ test('a peer that has just started lists the Kafka brokers that it has not met y
   clock.pass(limits.kafkaDepartedMs)
   assert.equal(departures.recent(), [])
 })
+
+test(
+  'a peer that is cut off sends Kafka clients to each of the other brokers, however long the cut lasts',
+  () =>
+    withGateways(openKafka, async (tools) => {
+      const { world, brokers } = tools
+      for (const { host, cluster } of brokers) await on(host, () => cluster.advertise(`${host.name}:9092`))
+      const [alone, ...others] = await leaderFirst(tools, 'orders')
+      cutOff(world, alone.host)
+      await world.sleep(12_000)
+      const [connection, named] = [new Connection(alone, random), new Set()]
+      for (let turn = 0; turn < 8; turn++) {
+        const { brokers: listed, topics } = await connection.call(['metadata', 9], { topics: null }, 30_000)
+        const [{ leaderId, errorCode }] = topics[0].partitions
+        assert.equal([listed.length, errorCode], [3, 0])
+        named.add(leaderId)
+        await world.sleep(4_300)
+      }
+      assert.equal([...named].sort(), others.map(({ cluster }) => cluster.nodeId).sort())
+    }),
+  { deadlineMs: 240_000 },
+)
 
 test.run()
