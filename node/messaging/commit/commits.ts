@@ -51,6 +51,8 @@ export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'e
   needsCopy(queue: TopicName): boolean
   /** Whether all members know reservations. An earlier release would finish a commit that a leader has refused. */
   mayReserve(): boolean
+  /** Undefined unless the queue is classic and has a quorum. */
+  reachesMajority(queue: TopicName): Promise<boolean> | undefined
 }
 
 export class Commits {
@@ -110,6 +112,10 @@ export class Commits {
       checkTexts(write)
       recordSize(write)
     }
+    // A lease outlasts the start of a network partition, but the majority would redeliver before it saw the commit.
+    const inputs = new Set(writes.length > 0 ? receiptsOf(acks).map(({ queue }) => queue) : [])
+    const reaching = [...inputs].flatMap((queue) => this.#options.reachesMajority(queue) ?? [])
+    if (reaching.length > 0 && (await Promise.all(reaching)).includes(false)) throw aborted()
     if (!acks.every((each) => each.isHeld())) throw aborted()
     const isReserved = ({ receipt }: CommitAck) =>
       receipt !== undefined && isLogFeed(receipt.receipt.slice(0, 32)) && this.#options.mayReserve()

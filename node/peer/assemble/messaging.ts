@@ -241,6 +241,10 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     isHere: (peer) => !members.isUnreachable(peer) && isHere(peer),
     isOnLog: (name) => logs.queues.has(name),
     mayReserve: () => members.lacking('reservations').length === 0,
+    reachesMajority: (name) => {
+      const member = logs.queues.has(name) ? undefined : queues.memberOf(name)
+      return member?.options.settings.quorum ? member.receipts.reachesMajority() : undefined
+    },
     needsCopy: (name) => (logs.queues.has(name) ? members.expectedDisks >= 3 : queues.engines.shouldMigrate(name)),
     openQueue: async (name) => {
       const { catalog } = queues.rules

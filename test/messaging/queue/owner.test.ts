@@ -91,6 +91,33 @@ for (const [state, begin] of Object.entries(faults))
   )
 
 test(
+  'with a quorum, a classic queue confirms no commit and no receipt on a peer that is cut off within its lease',
+  () =>
+    withResults(async ({ world, hosts }) => {
+      const [a, b] = hosts
+      const options = { engine: 'classic', quorum: true, visibilityMs: 120_000 }
+      const take = (host, waitMs) => on(host, (peer) => peer.queue('orders', options).receive({ waitMs }))
+      await Promise.all(hosts.map((host) => take(host, 8_000)))
+      for (const isCut of [false, true]) {
+        await on(b, (peer) => peer.queue('orders', options).send(7))
+        const held = await take(a, 20_000)
+        if (isCut) cutOff(world, a)
+        const committing = codeOf(commit(a, 'by a', held))
+        if (isCut) await commit(b, 'by b', [...(await take(b, 20_000)), ...(await take(b, 20_000))])
+        cutOff(world)
+        assert.is(await committing, isCut ? 'TransactionAborted' : 'none')
+        await world.sleep(20_000)
+        assert.equal(await takeResults(b), [isCut ? 'by b' : 'by a'])
+      }
+      await on(b, (peer) => peer.queue('orders', options).send(8))
+      const [{ receipt }] = await take(a, 20_000)
+      cutOff(world, a)
+      assert.is(await codeOf(on(a, (peer) => peer.queue('orders', options).byReceipt(receipt).ack())), 'LeaseLost')
+    }),
+  slow,
+)
+
+test(
   'a message that waited on a paused peer is marked if later messages have overtaken it',
   () =>
     withMesh(3, async ({ world, hosts }) => {

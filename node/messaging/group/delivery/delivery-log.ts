@@ -124,6 +124,11 @@ export class DeliveryLog {
     return this.#collect(isPatient)
   }
 
+  /** Writes a message without entries, and resolves with whether enough members have stored it. */
+  probe(): Promise<boolean> {
+    return this.#options.write({ type: 'work', feeds: [] }).replicated
+  }
+
   /**
    * Writes all pending acknowledgements immediately, including any whose earlier write failed. Call this before
    * releasing a slot, so that the slot's next holder does not redeliver acknowledged records.

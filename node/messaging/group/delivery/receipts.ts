@@ -64,6 +64,11 @@ export class Receipts implements Settler<DeliveryId> {
     await written
   }
 
+  /** In a group with a quorum, resolves with false if no acknowledgement could be confirmed now. */
+  reachesMajority(): Promise<boolean> {
+    return this.#options.logOf(false).probe()
+  }
+
   nack(delivery: DeliveryId, delayMs: number): Promise<void> {
     return this.#wait(delivery, delayMs, true)
   }

@@ -226,12 +226,11 @@ export class MemberCore {
     this.isInvisible = visibilityOf({ backlog: this.backlog, progress, clock, loans: sharing.loans, settings })
     this.reports = new RecordReports(state, controlLog)
     this.watch = new LimitWatch(options, parts.onLimit)
+    if (settings.quorum)
+      this.quorumCommit = new QuorumCommit({ me, leaseMs: settings.leaseMs, roster, controlLog, clock })
     this.receiptLog = this.settlements.newReceiptLog()
     this.receipts = this.settlements.newReceipts()
     this.snapshots = new SnapshotWriter({ me, clock, controlLog, state, roster, sharing })
-    const { leaseMs, quorum } = settings
-    if (quorum)
-      this.quorumCommit = new QuorumCommit({ me, leaseMs, roster: this.roster, controlLog: this.controlLog, clock })
   }
 
   pollDelay(): Promise<void> {
