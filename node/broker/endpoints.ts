@@ -29,6 +29,8 @@ export interface Endpoint {
   readonly address: string
   /** False if the peer seems to be down, or has restarted and has not announced the address again. */
   readonly isRunning: boolean
+  /** Whether another peer hears it. In a partial network partition, this peer may not. */
+  readonly isHeardOf?: boolean
 }
 
 export interface EndpointsOptions extends Pick<RegistrySync, 'tell'> {
@@ -39,6 +41,7 @@ export interface EndpointsOptions extends Pick<RegistrySync, 'tell'> {
   peers(): PeerId[]
   /** Whether the peer seems to be running. */
   isRunning(peer: PeerId): boolean
+  isHeardOf(peer: PeerId): boolean
 }
 
 export class Endpoints {
@@ -73,16 +76,14 @@ export class Endpoints {
 
   /** Lists the other peers that have announced an address for the protocol, and have not withdrawn it. */
   others(protocol: string): Endpoint[] {
-    const { registry, presence, isRunning } = this.#options
+    const { registry, presence, isRunning, isHeardOf } = this.#options
     return [...registry.names(`${prefix}${protocol}/`)].sort().flatMap((name) => {
       const { author: peer, value } = registry.get(name) as Entry
       const endpoint = parseValue(stored, value)
       if (endpoint === undefined || peer === this.me) return []
-      return {
-        peer,
-        address: endpoint.address,
-        isRunning: endpoint.run === presence.card(peer)?.run && isRunning(peer),
-      }
+      const isCurrent = endpoint.run === presence.card(peer)?.run
+      const isHere = isCurrent && isRunning(peer)
+      return { peer, address: endpoint.address, isRunning: isHere, isHeardOf: isCurrent && !isHere && isHeardOf(peer) }
     })
   }
 

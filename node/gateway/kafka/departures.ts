@@ -40,7 +40,9 @@ export class Departures {
 
   #look(): Endpoint[] {
     const [all, now] = [this.#announced(), this.#clock.now()]
-    this.#seenAt = new Map(all.map(({ peer, isRunning }) => [peer, isRunning ? now : this.#lastSeen(peer)]))
+    this.#seenAt = new Map(
+      all.map(({ peer, isRunning, isHeardOf }) => [peer, isRunning || isHeardOf ? now : this.#lastSeen(peer)]),
+    )
     return all
   }
 

@@ -100,8 +100,9 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   })
   onClose(() => usage.close())
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
+  const isHeardOf = (peer: PeerId) => logs.remotes?.isHeardByOthers(peer) === true
   const peers = () => members.entries.peers()
-  const endpoints = new Endpoints({ me: host.id, registry: entries, presence, peers, isRunning, tell })
+  const endpoints = new Endpoints({ me: host.id, registry: entries, presence, peers, isRunning, isHeardOf, tell })
   const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
   const namespaces = new MeshNamespaces({ ...modules, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)

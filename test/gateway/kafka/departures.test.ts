@@ -57,4 +57,20 @@ test(
   { deadlineMs: 240_000 },
 )
 
+test(
+  'a broker stays listed while only another peer hears it',
+  () =>
+    withGateways(openKafka, async (tools) => {
+      const { world, brokers } = tools
+      for (const { host, cluster } of brokers) await on(host, () => cluster.advertise(`${host.name}:9092`))
+      const [a, , c] = await leaderFirst(tools, 'orders')
+      const ends = [a.host.name, c.host.name]
+      world.network.setCut((from, to) => ends.includes(from) && ends.includes(to))
+      await world.sleep(limits.kafkaDepartedMs + 15_000)
+      const { brokers: listed } = await new Connection(a, random).call(['metadata', 9], { topics: null }, 30_000)
+      assert.is(listed.length, 3)
+    }),
+  { deadlineMs: 240_000 },
+)
+
 test.run()

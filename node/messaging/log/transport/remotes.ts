@@ -135,8 +135,16 @@ export class Remotes {
 
   /** Whether `replica` hears `other`, by its last heartbeat. Undefined if it has not said. */
   hears(replica: ReplicaId, other: ReplicaId): boolean | undefined {
+    return this.#hears(replica, peerOf(other))
+  }
+
+  isHeardByOthers(peer: PeerId): boolean {
+    return this.alive().some((replica) => this.#hears(replica, peer))
+  }
+
+  #hears(replica: ReplicaId, peer: PeerId): boolean | undefined {
     const heard = this.#identified(peerOf(replica))?.beat?.heard
-    return heard && Buffer.from(heard).includes(tagOf(peerOf(other)))
+    return heard && Buffer.from(heard).includes(tagOf(peer))
   }
 
   /** Returns the state of the latest link on which the peer has sent a heartbeat. */
