@@ -1,11 +1,12 @@
 /** A client gives up its peer, and goes on through another. What it left behind must not overtake what follows. */
 import { generate } from 'mqtt-packet'
 import * as assert from 'uvu/assert'
-import { encodeBlock, kafkaCodes, openAmqp, openKafka, openMqtt } from '../../node/streams.ts'
+import { encodeBlock, kafkaCodes, openAmqp, openKafka, openMqtt, openSqs } from '../../node/streams.ts'
 import { AmqpClient } from '../../sim/workload/gateway/amqp-client.ts'
 import { Pipe } from '../../sim/workload/gateway/pipe.ts'
+import { SqsClient } from '../../sim/workload/gateway/sqs-client.ts'
 import { Connection } from '../../sim/workload/kafka/connection.ts'
-import { on } from '../cluster/claim/mesh.ts'
+import { cutOff, on } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { faults, leaderFirst, random, valuesIn, withGateways } from './simulated.ts'
 
@@ -121,6 +122,50 @@ for (const [state, begin] of Object.entries(faults)) {
     slow,
   )
 }
+
+test(
+  'with production, a change that waits on a peer which has just been cut off does not undo its successor',
+  () =>
+    withGateways(
+      openAmqp,
+      async ({ world, brokers: [{ host, accept }, { host: other, accept: acceptNext }] }) => {
+        const sqs = await on(host, (peer) => openSqs({ peer }))
+        const next = await on(other, () => AmqpClient.connect(acceptNext, random))
+        const binding = { queue: 'jobs', exchange: 'orders' }
+        const change = (verb) => on(other, () => next.call(`queue.${verb}`, binding))
+        const configure = (delayMs) => on(other, (peer) => peer.queue('mail').configure({ delayMs }))
+        const exchange = await on(other, (peer) => peer.exchange('orders', { type: 'fanout' }))
+        await on(other, () => next.call('queue.declare', { queue: 'jobs', durable: true }))
+        await change('bind')
+        const pipes = []
+        const keeping = (pass) => (pipe) => pipes.push(pipe) && pass(pipe)
+        const amqp = await host.within(() => AmqpClient.connect(keeping(accept), random))
+        const http = new SqsClient(
+          keeping((pipe) => sqs.server.emit('connection', pipe)),
+          random,
+        )
+        const { QueueUrl } = await host.within(() => http.call('CreateQueue', { QueueName: 'mail' }))
+        await host.within(() => amqp.call('queue.declare', { queue: 'jobs', passive: true }))
+        await configure(500)
+        await world.sleep(1_000)
+        cutOff(world, host)
+        host.within(() => {
+          amqp.send('queue.unbind', binding)
+          http.call('SetQueueAttributes', { QueueUrl, Attributes: { DelaySeconds: '1' } }).catch(() => 'given up')
+        })
+        await world.sleep(1_000)
+        for (const pipe of pipes) host.within(() => pipe.end())
+        await Promise.all([change('unbind').then(() => change('bind')), configure(2_000)])
+        cutOff(world)
+        await world.sleep(15_000)
+        await on(other, () => exchange.publish('later'))
+        assert.is((await on(other, (peer) => peer.queue('jobs').receive({ waitMs: 5_000 }))).length, 1)
+        assert.is((await on(other, (peer) => peer.queue('mail').configure())).delayMs, 2_000)
+      },
+      { options: { production: true, mesh: 'secret' } },
+    ),
+  slow,
+)
 
 test(
   'a CONNECT that waits on a paused peer takes no MQTT session over, and its message without an answer arrives',

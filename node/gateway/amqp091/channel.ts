@@ -382,7 +382,10 @@ export class Channel {
   #run({ method, content }: Command): void {
     if (this.#state !== 'open' || (expectsAnswer(method) && this.session.client.hasGivenUp)) return
     try {
-      const done = this.#dispatch(method, content)
+      const asking = isChange(method) ? this.session.client.awaitsChange() : undefined
+      const done = asking
+        ? asking.then((isWanted) => (isWanted ? this.#dispatch(method, content) : undefined))
+        : this.#dispatch(method, content)
       if (!(done instanceof Promise)) return
       this.#isBusy = true
       done
@@ -437,6 +440,10 @@ export class Channel {
     if (name !== 'basic.get') return request(this, fields)
     return this.session.gets.run(() => (this.#state === 'open' ? request(this, fields) : undefined))
   }
+}
+
+function isChange(method: Method): boolean {
+  return expectsAnswer(method) && /^(queue|exchange)\./.test(method.name)
 }
 
 /** Whether the client waits for the method's outcome, and so repeats the method elsewhere if it gives up. */

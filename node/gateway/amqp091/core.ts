@@ -2,12 +2,13 @@
 import type { Connected } from '../../broker/consumer.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
+import type { ClientConnection } from '../kit/connection.ts'
 import type { Gets } from './gets.ts'
 import type { MethodName } from './methods.ts'
 import type { Outbox } from './outbox.ts'
 
 export interface Session {
-  readonly client: Connected & { readonly hasGivenUp: boolean }
+  readonly client: Connected & Pick<ClientConnection, 'hasGivenUp' | 'awaitsChange'>
   readonly scope: Scope
   readonly user: string
   /** Whether the user may publish with the `user_id` of another user. */

@@ -94,6 +94,8 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
    */
   receive(options?: ReceiveOptions, holder?: object): Promise<BrokerRecord<T>[]>
   consume(options?: ConsumeOptions): AsyncIterable<BrokerRecord<T>>
+  /** `isWanted` has an effect only if the peer runs in this process. */
+  purge: PublicQueue<T>['purge']
   browsePart(part: QueuePart): Promise<Message<T>[]>
   /**
    * Resolves with false if the queue is full and is configured to reject new messages. `send` already includes this

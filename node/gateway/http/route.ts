@@ -37,6 +37,8 @@ declare module 'fastify' {
     needs?: Need
     isRoutine?: boolean | undefined
     publishes?: boolean | undefined
+    /** Whether the request must wait for a majority, in a cluster with `production`. */
+    isChange?: boolean
   }
   interface FastifyRequest {
     /** Set unless the route needs nothing. */
@@ -65,14 +67,14 @@ export function register<D extends Definitions>(
   logins?: ApiLogins,
 ): void {
   for (const [route, definition] of Object.entries<Definition>(definitions)) {
-    const { needs, publishes, isRoutine = publishes } = definition
+    const { needs, publishes, isRoutine = publishes, needsNoMajority = needs === 'token' } = definition
     const [method = '', url = ''] = route.split(' ')
     const handle = handlers[route as keyof D] as Endpoint['handle']
     const endpoint = { ...definition, handle, logins: needs === 'nothing' ? undefined : logins }
     app.route({
       method,
       url,
-      config: { needs, isRoutine, publishes },
+      config: { needs, isRoutine, publishes, isChange: method === 'POST' && !isRoutine && !needsNoMajority },
       ...(needs === 'nothing' && { bodyLimit: limits.apiLoginBytesMax }),
       handler: (request, reply) => answer(endpoint, request, reply),
     })

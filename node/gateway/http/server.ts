@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import websocket from '@fastify/websocket'
 import fastify, { type FastifyInstance } from 'fastify'
+import { afterBoth } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
@@ -114,16 +115,18 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const stalls = local && new Stalls(local.clock)
   app.addHook('onRequest', async (request) => {
     const { raw, headers, is404 } = request
-    const { needs = is404 ? 'login' : 'token', publishes } = request.routeOptions.config
+    const { needs = is404 ? 'login' : 'token', publishes, isChange } = request.routeOptions.config
     const refusal = refusalOf(headers, isLoopback(where.host) && !isEncrypted(raw))
     if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
-    if (await stalls?.afterwards()?.then(() => hasLeft(raw)))
-      throw new GrapevineError('ApiFailed', 'the client has left', { status: 408 })
+    const stalled = stalls?.afterwards()
     if (needs !== 'nothing') {
       // Monitoring must go on while the cluster has no majority.
       request.apiCaller = await logins.callerOf(raw, { needsView: needs !== 'read-only' })
       request.apiCaller.check(typeof needs === 'string' ? needs : 'login')
     }
+    const waiting = afterBoth(stalled, isChange ? local?.view.barrier() : undefined)
+    if (await waiting?.then(() => hasLeft(raw)))
+      throw new GrapevineError('ApiFailed', 'the client has left', { status: 408 })
     if (publishes) await local?.pressure.admitRequest()
     if (headers.upgrade !== undefined && app.websocketServer.clients.size >= limits.apiSocketsMax)
       throw new GrapevineError('ApiFailed', `${limits.apiSocketsMax} connections are open`, { status: 503 })

@@ -142,8 +142,12 @@ class Client implements JmsClient {
   unsubscribe(named: Name): Promise<void> {
     return this.#request(async () => {
       await this.#subscriptions.left()
-      if (!this.#connection.hasGivenUp) await this.#named.unsubscribe(named)
+      if (await this.#isAwaited()) await this.#named.unsubscribe(named)
     })
+  }
+
+  async #isAwaited(): Promise<boolean> {
+    return this.#connection.awaitsChange() ?? !this.#connection.hasGivenUp
   }
 
   begin(): JmsTransaction {
@@ -172,7 +176,7 @@ class Client implements JmsClient {
       await this.#subscriptions.left()
       for (const part of partsOf(destination)) {
         if (this.#subscriptions.isInUse(textOf(part))) throw new JmsError('in-use', `${textOf(part)} has a consumer`)
-        if (!this.#connection.hasGivenUp) await this.#destinations.delete(part)
+        if (await this.#isAwaited()) await this.#destinations.delete(part)
       }
     })
   }

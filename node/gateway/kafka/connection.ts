@@ -20,6 +20,10 @@ interface Pending {
   response?: readonly Uint8Array[]
 }
 
+const changes = new Set(
+  [...apiNames.values()].filter((api) => /^(alter|create|delete|incremental|offsetDelete)/.test(api)),
+)
+
 export class Connection implements Conversation {
   readonly #client: ClientConnection
   readonly #report: GateParts['broker']['report']
@@ -172,6 +176,7 @@ export class Connection implements Conversation {
     gate.hasRefused ||= session === undefined
     if (!session?.login.isValid()) return undefined
     if (this.#client.hasGivenUp && !(api === 'produce' && (request as Request<typeof api>).acks === 0)) return undefined
+    if (changes.has(api) && (await this.#client.awaitsChange()) === false) return undefined
     this.#clientId = printable(call.clientId)
     const { served } = this.#client
     served.identify(`${this.#software || 'kafka'} app/${this.#clientId}`, session.login.user.name || undefined)

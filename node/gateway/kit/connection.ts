@@ -172,6 +172,16 @@ export class ClientConnection implements OpenConnection {
     return this.isAbandoned || (this.isEnding && !this.#attendance.isPrompt)
   }
 
+  /**
+   * Call this before a request that changes or removes something. A peer that is cut off then waits here, and not in
+   * the middle of the request. Resolves with false if the client has left meanwhile. Undefined without a strict view.
+   */
+  awaitsChange(): Promise<boolean> | undefined {
+    const askedAt = this.clock.now()
+    const hasLeft = () => this.hasGivenUp || (this.isEnding && this.clock.now() - askedAt > limits.clientStallMs)
+    return this.#parts.broker.view.barrier()?.then(() => !hasLeft())
+  }
+
   describe(): Omit<ConnectionInfo, 'peer'> {
     const { certifiedName: _, ...ends } = this.ends
     const state = this.#blocking ? 'blocked' : this.#isPaused ? 'flow' : 'running'

@@ -1,13 +1,12 @@
 /** Runs an HTTP API on a port of its own, over TLS if there is a certificate. */
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http'
 import { createServer as createSecureServer, type ServerOptions } from 'node:https'
-import { afterBoth } from '../../base/async.ts'
 import type { Access } from '../access.ts'
 import type { Broker } from '../contract.ts'
 import type { Served } from '../served.ts'
 import { httpTimeouts } from './http-timeouts.ts'
 import { type OpenServer, trackSockets } from './listener.ts'
-import { hasLeft, Stalls } from './stalls.ts'
+import { beforeRequest, hasLeft, Stalls } from './stalls.ts'
 
 export interface HttpApi {
   readonly broker: Broker
@@ -29,7 +28,7 @@ export async function serveHttpApi(api: HttpApi): Promise<OpenServer> {
   const { broker, access, served } = api
   const stalls = new Stalls(broker.clock)
   const onRequest: RequestListener = (request, response) => {
-    const waiting = afterBoth(broker.view.fresh(), stalls.afterwards())
+    const waiting = beforeRequest(broker.view, stalls, request.method !== 'GET')
     if (waiting === undefined) return void api.onRequest(request, response)
     const refuse = (error: Error) => {
       const headers = { 'content-type': 'application/json', connection: 'close' }

@@ -3,9 +3,9 @@
  * long gone on through other peers, so a gateway looks for the end of a connection before it acts on them.
  */
 import type { IncomingMessage } from 'node:http'
-import { sleep } from '../../base/async.ts'
+import { afterBoth, sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, Timer } from '../contract.ts'
+import type { Broker, Clock, Timer } from '../contract.ts'
 
 export interface Stall {
   readonly beganAt: number
@@ -53,6 +53,14 @@ export class Stalls {
   close(): void {
     this.#timer.cancel()
   }
+}
+
+/**
+ * Waits until this peer may act on an HTTP request. Check `hasLeft` afterwards. A change waits for a barrier even while
+ * the view is fresh, because it would otherwise outlast a network partition that has just begun.
+ */
+export function beforeRequest(view: Broker['view'], stalls: Stalls, isChange: boolean): Promise<void> | undefined {
+  return afterBoth(isChange ? view.barrier() : view.fresh(), stalls.afterwards())
 }
 
 /** Whether the client of an HTTP request has closed its connection. */

@@ -74,11 +74,15 @@ export class Handles {
   }
 
   async unsubscribe({ consumerId, requestId, isForced = false }: Command<'unsubscribe'>): Promise<void> {
+    const asking = this.#session.client.awaitsChange()
+    if (asking !== undefined && !(await asking)) return
     await this.#consumerOf(consumerId).unsubscribe(isForced)
     this.#session.send('success', { requestId })
   }
 
   async seek(command: Command<'seek'>): Promise<void> {
+    const asking = this.#session.client.awaitsChange()
+    if (asking !== undefined && !(await asking)) return
     await this.#consumerOf(command.consumerId).seek(command)
     this.#session.send('success', { requestId: command.requestId })
   }

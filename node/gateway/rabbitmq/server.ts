@@ -22,6 +22,7 @@ import { reportChange } from '../http/changes.ts'
 import { withoutSchemas } from '../http/route.ts'
 import { httpTimeouts } from '../kit/http-timeouts.ts'
 import { trackSockets } from '../kit/listener.ts'
+import { beforeRequest, hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
 import { addClusterRoutes } from './cluster-routes.ts'
 import { addConnectionRoutes } from './connections.ts'
@@ -68,17 +69,19 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   // declare a content type for an empty body.
   app.addContentTypeParser('*', { parseAs: 'string' }, async (_request: unknown, body: string) => jsonIn(body))
   app.decorateRequest('caller')
+  const stalls = new Stalls(broker.clock)
   app.addHook('onRequest', async (request) => {
     const { raw, method, routeOptions } = request
-    await broker.view.fresh()
+    if (await beforeRequest(broker.view, stalls, !isRoutine(request))?.then(() => hasLeft(raw)))
+      throw new AmqpError('CONNECTION_FORCED', 'the client has left')
     request.caller = await callerOf(access, broker, raw)
     served
       .connectionOf(raw, access.isOpen ? undefined : request.caller.user.name)
       .did(`${method} ${routeOptions.url ?? ''}`)
   })
-  app.addHook('onSend', async ({ raw, method, url, caller }, { statusCode }) => {
-    const isRoutine = method === 'GET' || method === 'HEAD' || (method === 'POST' && url.endsWith('/publish'))
-    if (isRoutine || statusCode >= 400 || caller.user === anybody) return
+  app.addHook('onSend', async (request, { statusCode }) => {
+    const { raw, method, url, caller } = request
+    if (isRoutine(request) || statusCode >= 400 || caller.user === anybody) return
     reportChange(broker, raw, { protocol: 'rabbitmq-api', user: caller.user.name, action: `${method} ${url}` })
   })
   app.setErrorHandler(async (error, _request, reply) => {
@@ -92,6 +95,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   addAllRoutes(routerOf(app, peer), access)
   const close = async () => {
     served.close()
+    stalls.close()
     access.close()
     const closed = app.close()
     destroySockets()
@@ -108,6 +112,10 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   const endpoint = `${certificate === undefined ? 'http' : 'https'}://${address}`
   served.open(endpoint, access)
   return { address, endpoint, close, [Symbol.asyncDispose]: close }
+}
+
+function isRoutine({ method, url }: { method: string; url: string }): boolean {
+  return method === 'GET' || method === 'HEAD' || (method === 'POST' && url.endsWith('/publish'))
 }
 
 export function addAllRoutes(router: Router, access: Access): void {

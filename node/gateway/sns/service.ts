@@ -54,6 +54,7 @@ interface Request extends Pick<Call, 'user' | 'place' | 'trace'> {
   url: string
   requestId: string
   onAction(action: string): void
+  hasLeft(): boolean
 }
 
 export class SnsService {
@@ -64,7 +65,14 @@ export class SnsService {
   }
 
   /** Resolves with the XML of the result or of the error. */
-  async answer({ body, url, requestId, onAction, ...caller }: Request): Promise<{ status: number; body: string }> {
+  async answer({
+    body,
+    url,
+    requestId,
+    onAction,
+    hasLeft,
+    ...caller
+  }: Request): Promise<{ status: number; body: string }> {
     let action = ''
     try {
       const input = parametersIn(body, url, depthMax)
@@ -72,7 +80,8 @@ export class SnsService {
       const act = actions.get(action)
       if (act === undefined) throw unsupported(action)
       onAction(action)
-      if (!/^(Get|List|Publish)/.test(action)) await this.#shared.broker.view.current()
+      const waiting = /^(Get|List|Publish)/.test(action) ? undefined : this.#shared.broker.view.current()
+      if (await waiting?.then(hasLeft)) return { status: 408, body: '' }
       return { status: 200, body: answerOf(action, await act({ ...this.#shared, ...caller, input }), requestId) }
     } catch (error) {
       const failure = snsErrorOf(error, action === 'CreateTopic' ? 'TopicLimitExceeded' : undefined)

@@ -8,12 +8,11 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { afterBoth } from '../../base/async.ts'
 import type { Peer } from '../../base/types.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
-import { hasLeft, Stalls } from '../kit/stalls.ts'
+import { beforeRequest, hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
 import type { SnsService } from '../sns/service.ts'
 import { actions, changesSettings } from './actions.ts'
@@ -133,7 +132,7 @@ async function serve(core: Core, request: IncomingMessage, response: ServerRespo
   try {
     if (request.method !== 'POST' && request.method !== 'GET')
       throw new SqsError('UnknownOperationException', 'SQS accepts only GET and POST requests.')
-    const waiting = afterBoth(core.queues.view.fresh(), core.stalls.afterwards())
+    const waiting = beforeRequest(core.queues.view, core.stalls, false)
     await waiting
     const admitted = { ...(await authenticate(core, request)), requestId, response }
     if (waiting !== undefined && hasLeft(request)) return
@@ -191,6 +190,7 @@ async function answerSns(core: Core, request: IncomingMessage, { body, user, req
     place: placeOf(core.access, request),
     trace: request.headers['x-amzn-trace-id']?.toString(),
     onAction: (action) => connection.did(action),
+    hasLeft: () => hasLeft(request),
   })
 }
 
@@ -206,7 +206,9 @@ async function answer(
   if (act === undefined) throw unknownAction(action)
   const connection = core.served.connectionOf(request, user === anybody ? undefined : user.name)
   connection.did(action)
-  if (changesSettings(action)) await core.queues.view.current()
+  const { view } = core.queues
+  const waiting = changesSettings(action) ? view.current() : /^(Change|Purge)/.test(action) && view.barrier()
+  if (waiting && (await waiting.then(() => hasLeft(request)))) return ''
   const waits = action === 'ReceiveMessage'
   if (waits) connection.wait(1)
   let signal: AbortSignal | undefined

@@ -7,6 +7,8 @@ export interface Definition {
   needs: Need
   /** Set for a POST request that only reads or settles. A POST without this or `publishes` is logged as a change. */
   isRoutine?: boolean
+  /** Set for a POST request that repairs or exports a cluster, and so must work without a majority. */
+  needsNoMajority?: boolean
   /** Set for a request that must wait while the peer is short of memory. */
   publishes?: boolean
   /** Set for a POST request that answers with messages. Like a GET request, it is checked again before its answer. */

@@ -98,6 +98,7 @@ export const exchangeApi = {
   },
   'POST /v1/exchanges/export': {
     summary: 'Exports the exchanges, queues, bindings, policies and users of all namespaces in the format of RabbitMQ.',
+    needsNoMajority: true,
     needs: 'administrator',
     body: z.unknown(),
     answers: answer<object>('definitions'),
@@ -114,6 +115,7 @@ export const exchangeApi = {
   },
   'POST /v1/definitions/export': {
     summary: 'Exports the definitions of all objects.',
+    needsNoMajority: true,
     needs: 'administrator',
     body: z.unknown(),
     answers: answer<object>('definitions'),

@@ -111,6 +111,7 @@ export const logApi = {
   },
   'POST /v1/log/recover': {
     summary: 'Recovers partitions that have permanently lost their quorum, from the most complete surviving replica.',
+    needsNoMajority: true,
     needs: 'administrator',
     body: logRef.extend({ dryRun: z.boolean().optional() }),
     answers: answer<RecoveredPartition[]>('RecoveredPartition[]'),

@@ -95,6 +95,7 @@ export const pageApi = {
   },
   'POST /v1/connection/close': {
     summary: "Closes a client's connection, given by its `peer` and `name` in the inventory.",
+    needsNoMajority: true,
     needs: 'administrator',
     body: z.strictObject({ peer: z.string(), name: z.string() }),
   },

@@ -99,6 +99,7 @@ export const peerApi = {
   },
   'POST /v1/peers/remove': {
     summary: 'Permanently removes a member. Responds when other members have taken over its replicas and voter roles.',
+    needsNoMajority: true,
     needs: 'administrator',
     body: z.strictObject({ peer: z.string(), force: z.boolean().optional(), timeoutMs: z.number().optional() }),
     answers: answer<Member>('Member'),

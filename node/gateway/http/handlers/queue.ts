@@ -3,6 +3,7 @@ import type { FastifyReply } from 'fastify'
 import { limits } from '../../../base/limits.ts'
 import { namespaceOf } from '../../../base/wire/namespace.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
+import { hasLeft } from '../../kit/stalls.ts'
 import type { Served } from '../../served.ts'
 import type { queueApi } from '../api/queue.ts'
 import { type ApiBroker, type BrokerRecord, returnUnused } from '../broker.ts'
@@ -74,8 +75,8 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
         apiCaller.has('administrator') || (await broker.hasDeadLetters((await queue.stats()).settings.deadLetter))
       return { count: mayOpen ? await queue.redrive({ max: body.max, to: body.to, ids: body.ids }) : 0 }
     },
-    'POST /v1/queue/purge': async ({ body }) => ({
-      count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }),
+    'POST /v1/queue/purge': async ({ body, request }) => ({
+      count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }, () => !hasLeft(request.raw)),
     }),
     'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
     'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
