@@ -268,6 +268,10 @@ export class Registry {
     return this.#kinds.needsMajority(entry)
   }
 
+  isTemporary(entry: Entry): boolean {
+    return this.#kinds.isTemporary(entry)
+  }
+
   isRouting(entry: Entry): boolean {
     return this.#kinds.isRouting(entry)
   }

@@ -8,7 +8,7 @@
 import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
-import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
+import { awaitedElsewhere, diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { Barrier, type BarrierOptions, type Purpose } from './barrier.ts'
 import type { Entry } from './entry.ts'
@@ -101,13 +101,17 @@ export class View {
   }
 
   /**
-   * Sends an entry that this peer has just put. Resolves when the friends have it, and in a strict view, when a
-   * majority of the council has it on disk. After `NoMajority`, the entry may still take effect.
+   * Sends an entry that this peer has just put. Resolves when our disk and the friends have it, and in a strict view,
+   * when a majority of the council has it on disk. After `NoMajority`, the entry may still take effect.
    */
   readonly write = async (entry: Entry): Promise<void> => {
     const { exchange, registry } = this.#options
+    const saved = () =>
+      registry.isTemporary(entry)
+        ? undefined
+        : registry.saved().catch(this.#clock.tasks.reporting('save the registry', diskErrors))
     // The wait for the friends comes last, so that it outlasts the freshness of a friend that does not answer.
-    await exchange.publish(entry, registry.needsMajority(entry) ? () => this.current() : undefined)
+    await exchange.publish(entry, registry.needsMajority(entry) ? () => this.current() ?? saved() : undefined)
   }
 
   /**
