@@ -7,7 +7,8 @@
  *                      uint64 contact = 5;   // the sender's contact time plus 1; version 0.1.0 omits it
  *                      bool ended = 6;       // the entries are tombstones or obsolete
  *                      uint64 ping = 7; uint64 pong = 8;     // a pong follows once all earlier messages are handled
- *                      uint64 skips = 9; }                   // see match.ts; barrier.ts has further fields
+ *                      uint64 skips = 9;     // see match.ts; barrier.ts has further fields
+ *                      uint64 lack = 16; }   // 1 if the sender is blank, and 2 if it has also lost entries
  */
 
 import { waitAtMost } from '../../base/async.ts'
@@ -54,6 +55,7 @@ interface Friend {
    */
   wasLevel?: boolean
   isGettingEntries?: boolean
+  lack?: number
   /** The number of the last ping that the friend has answered. */
   pong: number
   /** Resolves when we have handled all messages that the friend has sent so far. */
@@ -68,9 +70,13 @@ export interface Checks {
   onMatch(): void
 }
 
+const [blank, damaged] = [1, 2]
+
 export class RegistryExchange {
   readonly firstSync: FirstSync
   checks: Checks | undefined
+  /** Set while this peer is new or damaged, and has not fetched the entries of a friend. */
+  isBlank = false
   readonly #options: ExchangeOptions
   readonly #friends = new WeakMap<Link, Friend>()
   readonly #timer: Timer
@@ -257,6 +263,7 @@ export class RegistryExchange {
     const [entries, asks] = [message.all(4), message.bool(2)]
     if (message.has(1)) friend.print = new Uint8Array(message.bytes(1, printBytes))
     if (message.has(5)) friend.contactTime = message.int(5) - 1
+    friend.lack = message.int(16)
     if (friend.wasLevel) this.#options.registry.contact.renew()
     if (entries.length > 0) await this.#onEntries(link, entries, message.bool(6))
     if (message.has(3)) {
@@ -287,8 +294,23 @@ export class RegistryExchange {
     this.#tell(link)
   }
 
+  get #lack(): number {
+    return this.isBlank ? (this.firstSync.isHeld ? damaged : blank) : 0
+  }
+
+  /** If this peer has the entries of all these peers, it stops waiting for an intact one. */
+  settleFor(peers: readonly PeerId[]): void {
+    const links = this.#options.links().filter((link) => peers.includes(link.peer) && this.#isLevel(link))
+    if (!this.isBlank || links.length < peers.length) return
+    this.isBlank = false
+    for (const link of this.#options.links()) this.#ask(link)
+  }
+
   #onLevel(friend: Friend): void {
     friend.match.onLevel()
+    // A damaged peer and another blank peer agree, although both may lack the same entries.
+    if (this.#lack + (friend.lack ?? 0) > damaged) return
+    this.isBlank = false
     const isFirst = !this.#wasEverLevel
     this.#wasEverLevel = true
     this.firstSync.end()
@@ -441,6 +463,7 @@ export class RegistryExchange {
   send(link: Link, message: MessageWriter): void {
     const { skips } = this.matchOf(link)
     if (skips > 0) message.int(9, skips)
+    if (this.isBlank) message.int(16, this.#lack)
     message.int(5, this.#options.registry.contact.time + 1)
     link.send(encodeFriendFrame({ type: 'registry', message: message.finish() }))
   }

@@ -251,6 +251,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     }),
   })
   assembly.members = members
+  exchange.isBlank = damage.expectsMember || !members.entries.knowsOther(host.id)
   const hasCouncil = () => claims.arbiters.length > 0
   const production: Production = new Production({ registry: entries, members, hasCouncil, tell })
   const joining = new Joining({

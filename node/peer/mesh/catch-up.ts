@@ -13,18 +13,21 @@ import type { MembershipOptions } from './membership.ts'
 const lookMs = 100
 const topicsAtOnce = 50
 const aloneReason =
-  'This peer was restored from a backup or has rebuilt its state, and delivers no messages until it has met another member. Start the other members. If they are lost, run `grapevine peer delete NAME --force` for each of them.'
+  'This peer was restored from a backup or has rebuilt its state, and delivers no messages until it has met an intact member. Start the other members. If they are lost, run `grapevine peer delete NAME --force` for each of them.'
 
 export class CatchUp {
   readonly #options: MembershipOptions
   /** The peer that was backed up. Set until the restored peer has caught up, even across restarts. */
   #restoredFrom: PeerId | undefined
+  /** A peer that has forgotten the other members cannot know that a second damaged peer is the only one. */
+  readonly #membersMin: number
   #running: Promise<void> | undefined
   #isDone = false
   #isClosed = false
 
   constructor(options: MembershipOptions) {
     this.#options = options
+    this.#membersMin = options.members.entries.knowsOther(options.me) ? 2 : 3
   }
 
   async load(): Promise<void> {
@@ -49,8 +52,9 @@ export class CatchUp {
 
   /** Whether this peer was restored, and has yet to meet one of the other members. */
   get awaitsMember(): boolean {
-    const { me, members, damage } = this.#options
-    if ((this.#restoredFrom === undefined && !damage.expectsMember) || this.#linkedMembers().length > 0) return false
+    const { me, members, damage, exchange } = this.#options
+    if (this.#restoredFrom === undefined && !damage.expectsMember) return false
+    if (this.#linkedMembers().length > 0 && !(damage.expectsMember && exchange.isBlank)) return false
     if (damage.expectsMember && !members.entries.knowsOther(me)) return true
     return members.entries
       .peers()
@@ -89,10 +93,14 @@ export class CatchUp {
   }
 
   async #recover(): Promise<void> {
-    const { damage, exchange, logs, clock } = this.#options
+    const { me, members, damage, exchange, logs, clock } = this.#options
     const hasFetched = () => exchange.wasEverLevel && this.#linkedMembers().length > 0
     const isAlone = () => !this.awaitsMember && this.#linkedMembers().length === 0
-    while (!hasFetched() && !isAlone()) await clock.tasks.sleep(lookMs)
+    while (!hasFetched() && !isAlone()) {
+      const others = members.entries.peers().filter((peer) => peer !== me)
+      if (others.length + 1 >= Math.max(this.#membersMin, members.expectedDisks)) exchange.settleFor(others)
+      await clock.tasks.sleep(lookMs)
+    }
     exchange.firstSync.release()
     await Promise.all([logs.recovery.recoverOwn(), this.#awaitSettings(hasFetched)])
     if (!this.#isClosed) damage.end()

@@ -47,7 +47,7 @@ export interface MembershipOptions {
   /** A monotonic clock. */
   readonly clock: Clock
   readonly damage: StateDamage
-  readonly exchange: Pick<RegistryExchange, 'firstSync' | 'wasEverLevel'>
+  readonly exchange: Pick<RegistryExchange, 'firstSync' | 'wasEverLevel' | 'isBlank' | 'settleFor'>
   readonly logs: {
     statuses(isLocal: boolean): Promise<LogStatus[]>
     countVotes(): number

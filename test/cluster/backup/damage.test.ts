@@ -78,6 +78,37 @@ for (const [what, harm] of [
     slow,
   )
 
+test(
+  'two damaged peers and a new one wait for the intact member, and three damaged members go on together',
+  () =>
+    withMesh(3, async ({ world, hosts, add, until }) => {
+      const [a, b, c] = hosts
+      const publish = (host, value) =>
+        on(host, async (peer) => (await peer.exchange('orders', { type: 'fanout' })).publish(value))
+      await publish(a, 'unbound')
+      for (const name of ['billing', 'audit']) await on(a, (peer) => peer.queue(name).bind('orders'))
+      await world.sleep(2_000)
+      c.crash('killed')
+      for (const host of [a, b]) deleteState(host)
+      await Promise.all([a.start(), b.start(), add({ join: [a], ephemeral: true })])
+      let isConfirmed = false
+      const sending = publish(a, 'during').then(() => {
+        isConfirmed = true
+      })
+      await world.sleep(30_000)
+      assert.equal([isConfirmed, (await reportsOf(a)).length], [false, 1])
+      await c.start()
+      await sending
+      await until(async () => (await reportsOf(b)).length === 0)
+      const got = await on(c, (peer) => peer.queue('billing').receive({ waitMs: 10_000 }))
+      assert.is(got[0]?.value, 'during')
+      for (const host of hosts) await flip(host, 'registry/binding/')
+      await Promise.all(hosts.map((host) => host.start()))
+      for (const host of hosts) await until(async () => (await reportsOf(host)).length === 0, 60_000)
+    }),
+  slow,
+)
+
 for (const hasCouncil of [true, false])
   test(
     `a damaged peer and a peer that was away do not create a log twice, ${hasCouncil ? 'under' : 'before'} a council`,
@@ -200,6 +231,19 @@ test('a flipped bit in the key is reported', () =>
     await a.start()
     await world.sleep(100)
     assert.ok(a.events.some(({ type }) => type === 'identity-new'))
+  }))
+
+test('the loss of a removal of a user is reported, even if it was confirmed only just now', () =>
+  withMesh(1, async ({ world, hosts: [a] }) => {
+    await on(a, (peer) => peer.users.add('root', { password: 'secret', administrator: true }))
+    await on(a, (peer) => peer.users.add('ann', { password: 'secret' }))
+    await world.sleep(1_000)
+    const { state } = await a.copy()
+    await on(a, (peer) => peer.users.remove('ann'))
+    a.crash('killed')
+    await a.restore({ files: (await a.copy()).files, state })
+    await a.start()
+    assert.is((await reportsOf(a)).length, 1)
   }))
 
 test.run()
