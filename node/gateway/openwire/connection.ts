@@ -1,5 +1,6 @@
 /** An OpenWire connection: the greeting, the login, the order of commands, and their responses. */
 
+import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { anybody } from '../../broker/permissions.ts'
@@ -11,7 +12,7 @@ import type { ClientConnection, Conversation, ConversationStatus, Heartbeat } fr
 import type { Logins } from '../kit/login.ts'
 import { Steps } from '../kit/steps.ts'
 import { decode, encode } from './codec.ts'
-import { ProtocolError, throwableOf } from './errors.ts'
+import { ProtocolError, RolledBackError, throwableOf } from './errors.ts'
 import { FrameReader } from './frames.ts'
 import { type Agreement, agreementWith, brokerInfoOf, ownFormat } from './greeting.ts'
 import { type Outcome, Requests } from './requests.ts'
@@ -148,9 +149,7 @@ export class Connection implements Conversation {
     const exception = throwableOf(error)
     if (responseRequired) this.#send({ kind: 'ExceptionResponse', correlationId: commandId, exception })
     else this.#send({ kind: 'ConnectionError', exception })
-    // After a commit with an unknown outcome, the client would redeliver messages that it may no longer hold.
-    const isInDoubt = error instanceof JmsError && error.reason === 'unknown-outcome'
-    if (isInDoubt || kind === 'ConnectionInfo' || error instanceof ProtocolError) this.#end()
+    if (mayHaveLostMessages(error) || kind === 'ConnectionInfo' || error instanceof ProtocolError) this.#end()
   }
 
   async #logIn(info: Structure<'ConnectionInfo'>): Promise<void> {
@@ -212,4 +211,11 @@ export class Connection implements Conversation {
       this.#session = undefined
     })
   }
+}
+
+/** After a failed commit, the client redelivers the messages itself. Only a new connection makes it discard them. */
+function mayHaveLostMessages(error: unknown): boolean {
+  if (error instanceof RolledBackError)
+    return isError(error.cause instanceof JmsError && error.cause.cause, 'TransactionAborted')
+  return error instanceof JmsError && error.reason === 'unknown-outcome'
 }

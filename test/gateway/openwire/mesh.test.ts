@@ -4,7 +4,7 @@ import { acquainted, addressesOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { ackTypes, at, type Client, type Consumer, propertiesOf } from './client.ts'
-import { refusalOf, threeEndpoints } from './endpoint.ts'
+import { endpointOf, refusalOf, threeEndpoints } from './endpoint.ts'
 
 const test = suite('gateway')
 const slow = { deadlineMs: 120_000 }
@@ -168,6 +168,25 @@ test(
     const peers = endpoints.map(({ peer }) => peer)
     await acquainted([...peers, await peerOf(use, { join: await addressesOf(peers[0]) })])
     assert.equal(await countsThrough([c, c, c, c]), [1, 1, 2, 3])
+  },
+  slow,
+)
+
+test(
+  'a commit of a message that was lost to another consumer ends the connection, so the client drops its stale copies',
+  async ({ use }) => {
+    const peer = await peerOf(use)
+    const client = await (await endpointOf(use, { peer })).connect()
+    await client.send('in', 'stale')
+    const queue = peer.queue('in', { codec: 'bytes', visibilityMs: 200 })
+    await queue.stats()
+    const input = await client.consume('in', { prefetchSize: 1 })
+    const message = await input.next()
+    await (await queue.receive({ waitMs: 30_000 }))[0].ack()
+    const transaction = client.begin()
+    await input.ack(message, { transactionId: transaction.id })
+    assert.match(await refusalOf(transaction.commit()), 'javax.jms.TransactionRolledBackException')
+    await client.closed
   },
   slow,
 )
