@@ -6,15 +6,16 @@
  *
  * slot = crc32 u32 | 0 u32 | start of the topic's sha256, 16 bytes | offset f64      (little endian)
  *
- * The marks themselves are not synced. After a power cut, a mark may be behind its log, but it is never ahead. See
- * docs/internals/store.md, "The end of a log".
+ * Only an ordered log's first mark is synced, since a replica without a mark distrusts its log. After a power cut,
+ * a mark may be behind its log, but it is never ahead. See docs/internals/store.md, "The end of a log".
  */
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer } from '../../base/ports.ts'
-import { expecting } from '../../base/tasks.ts'
+import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
+import { isLogTopic } from '../../base/wire/topic.ts'
 import { isDiskFull } from './log-tail.ts'
 
 export const syncMarksPath = 'state/synced'
@@ -40,6 +41,7 @@ export class SyncMarks {
   /** A copy of the file's contents. It is cached because hashing a topic's name takes longer than writing its mark. */
   #content: Buffer
   readonly #changed = new Set<TopicName>()
+  #isSyncDue = false
   #waiting: Timer | undefined
   #writing = Promise.resolve()
 
@@ -76,6 +78,7 @@ export class SyncMarks {
     if (known !== undefined && known.offset >= offset) return
     if (known !== undefined) known.offset = offset
     else this.#marks.set(topic, { slot: this.#take(topic), offset })
+    this.#isSyncDue ||= known === undefined && isLogTopic(topic)
     this.#changed.add(topic)
     this.#waiting ??= this.#clock.after(limits.syncMarkMs, () => this.#flush())
   }
@@ -138,6 +141,9 @@ export class SyncMarks {
       // A failure is harmless: the previous marks stay, as they would after a power cut.
       await this.#file?.write([bytes], first * slotBytes, { isSynced: false }).catch(() => undefined)
     }
+    if (!this.#isSyncDue) return
+    this.#isSyncDue = false
+    await this.#file?.sync().catch(expecting(...diskErrors))
   }
 
   /** Brings the topic's slot up to date, and returns its number. */

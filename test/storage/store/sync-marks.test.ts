@@ -62,6 +62,19 @@ test('a full disk leaves older marks, and no write fails because of them', async
   assert.is((await SyncMarks.open(disk, clock)).get(topic), 8)
 })
 
+test('only the first mark of an ordered log is synced', async () => {
+  let syncs = 0
+  const file = { size: async () => 0, read: async () => 0, write: async () => {}, sync: async () => void syncs++ }
+  const marks = await SyncMarks.open({ open: async () => file }, clock)
+  const seen = []
+  for (const [at, name] of [topic, '$logs.0123456789abcdef.0', '$logs.0123456789abcdef.0'].entries()) {
+    marks.advance(name, at)
+    await turn()
+    seen.push(syncs)
+  }
+  assert.equal(seen, [0, 1, 1])
+})
+
 /** The mark on disk, as a start after a crash would find it. */
 async function markOn(disk: Disk): Promise<number | undefined> {
   await turn()
