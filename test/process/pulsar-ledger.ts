@@ -21,6 +21,10 @@ export interface Line {
   time?: number
   /** What the Java client knew about the delivery. It only helps to explain a violation. */
   state?: string
+  /** The redelivery count of the Java client's copy. */
+  redeliveries?: number
+  /** Whether the connection that brought the copy has closed. */
+  isClosed?: boolean
 }
 
 type Event = Line & { host: string; id: string }
@@ -31,6 +35,7 @@ const keySharedTopic = 'orders'
 export class PulsarLedger {
   readonly subscriptions: readonly string[]
   readonly #events: Event[] = []
+  readonly #late = new Set<Event>()
   /** The counts for each type, client and subscription, and the ids for each type and subscription. */
   readonly #counts = new Map<string, number>()
   readonly #ids = new Map<string, Set<string>>()
@@ -93,16 +98,19 @@ export class PulsarLedger {
     const confirmed = this.#select({ type: 'confirmed' })
     const delayed = confirmed.filter(({ message }) => message.due !== null)
     const { size } = this.#idsOf('acknowledged', 'java')
-    const receipts = size > 0 ? [`${size} acknowledged with a receipt`] : []
+    const receipts =
+      size > 0 ? [`${size} acknowledged with a receipt (${this.#late.size} earlier copies came later)`] : []
     return [`${confirmed.length} confirmed (${delayed.length} delayed)`, ...received, ...receipts].join(', ')
   }
 
   *#revived(subscription: string): Generator<string> {
-    const acknowledged = new Set<string>()
+    const acknowledged = new Map<string, Event>()
     for (const event of this.#historyOf({ subscription })) {
-      if (event.type === 'acknowledged') acknowledged.add(event.id)
-      if (event.type === 'received' && acknowledged.has(event.id))
-        yield `${receiptOf(event)} after its acknowledgement was confirmed: ${this.#storyOf(event)}`
+      if (event.type === 'acknowledged') acknowledged.set(event.id, event)
+      if (event.type !== 'received' || !acknowledged.has(event.id)) continue
+      // Such a copy was sent before the acknowledged one, and waited in the connection of a host that was cut off.
+      if (event.isClosed && event.redeliveries < acknowledged.get(event.id).redeliveries) this.#late.add(event)
+      else yield `${receiptOf(event)} after its acknowledgement was confirmed: ${this.#storyOf(event)}`
     }
   }
 
