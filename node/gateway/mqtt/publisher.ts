@@ -51,7 +51,6 @@ export class Publisher implements SendOutcomes {
   #lastTag = 0
   /** The tag of the message that is being sent, or 0 if it needs no acknowledgement. */
   #sendingTag = 0
-  #dedupIds = 0
   #lastEnvelope: Envelope | undefined
 
   constructor(link: Link, stored: StoredState['received']) {
@@ -90,7 +89,7 @@ export class Publisher implements SendOutcomes {
     for (const [at, packet] of packets.entries()) {
       const name = names[at] as string
       if (packet.qos !== 2 || this.#isKnown(packet, name)) continue
-      const dedupId = `${session.claim.slice(-12)}-${(++this.#dedupIds).toString(36)}`
+      const dedupId = session.nextDedupId()
       this.#received.set(packet.messageId as number, { dedupId, checksum: checksumOf(packet, name), state: 'new' })
       reading.beginPublish(dedupId)
     }

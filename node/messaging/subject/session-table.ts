@@ -63,7 +63,9 @@ const storedSession = z.object({
   sent: position.optional(),
   /** The ids of the messages that were delivered and not acknowledged. */
   held: texts.optional(),
-  seen: z.object({ ids: texts, retries: texts }).optional(),
+  seen: z
+    .object({ ids: texts, retries: texts, runs: z.array(z.tuple([z.string(), z.int(), z.int()])).optional() })
+    .optional(),
   /** The deduplication ids of the client's own messages whose outcome is unknown, and a position before all of them. */
   pending: z.object({ ids: texts, from: position }).optional(),
   /** The gateway's own data. */

@@ -7,6 +7,7 @@ import { limits } from '../../base/limits.ts'
 import type { Timer } from '../../base/ports.ts'
 import { awaitedElsewhere, sendErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
+import { dedupIdOf } from './seen.ts'
 import type { SessionReading } from './session-reading.ts'
 import { compare, type Row, type StoredSession, type Will } from './session-table.ts'
 import type { Sessions } from './sessions.ts'
@@ -57,6 +58,7 @@ export class Session {
   readonly #onDrain: SessionOptions['onDrain']
   #queues: readonly string[]
   #count = 0
+  #published = 0
   #writing: Promise<unknown> | undefined
   /** The queued write, which has not started yet. */
   #next: Promise<void> | undefined
@@ -86,6 +88,11 @@ export class Session {
   /** Defined once the session has begun to end. Resolves when its last state is saved, and never rejects. */
   get ending(): Promise<void> | undefined {
     return this.#ending
+  }
+
+  /** Returns the deduplication id for the client's next message. */
+  nextDedupId(): string {
+    return dedupIdOf(this.claim, ++this.#published)
   }
 
   /** Resolves when the session's current state would survive the loss of this peer. */

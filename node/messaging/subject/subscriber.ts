@@ -1,5 +1,4 @@
 /** One subscriber: its filters, the decision which messages it gets, and for a session also its progress. */
-import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { SubjectFilter } from './address.ts'
@@ -7,6 +6,7 @@ import { accepts, isExpired, qosOf, type SubjectMessage } from './message.ts'
 import { hasPassed, type Position } from './position.ts'
 import type { Reader } from './readers.ts'
 import type { Retries } from './retries.ts'
+import { addSeen, type Seen } from './seen.ts'
 
 export interface SubjectSink {
   /** Whether the client can accept a message now. After false, call `resume` when the client has room again. */
@@ -30,12 +30,6 @@ export interface Progress {
   readonly awaited: Set<string>
   /** The messages before this offset were published while the subscriber was offline. */
   readonly resumedAt: number
-}
-
-/** The deduplication ids of the newest messages. Retries have their own list, as their originals can be late. */
-export interface Seen {
-  readonly ids: string[]
-  readonly retries: string[]
 }
 
 export class Subscriber {
@@ -88,11 +82,7 @@ export class Subscriber {
     if (original && this.#retries.isPassed(original, offset, this.progress?.sent)) return false
     if (original !== undefined) this.#retries.add(id, offset)
     this.seen ??= { ids: [], retries: [] }
-    const { ids, retries } = this.seen
-    if (ids.includes(id) || retries.includes(id)) return false
-    const list = subjectHeaders.retry in headers ? retries : ids
-    if (list.push(id) > limits.subjectDedupIdsMax) list.shift()
-    return true
+    return addSeen(this.seen, id, subjectHeaders.retry in headers)
   }
 }
 

@@ -3,6 +3,7 @@
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { anybody } from '../../../node/broker/permissions.ts'
+import { addSeen } from '../../../node/messaging/subject/seen.ts'
 import { Session } from '../../../node/messaging/subject/session.ts'
 import { Publishers } from '../../../node/messaging/topic/publishers.ts'
 import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
@@ -329,5 +330,28 @@ for (const [cutMs, expected] of [
       await world.sleep(60_000)
       assert.equal([wills, lost.sort()], [expected, expected.map((name) => `${name} will-sent`)])
     }))
+
+test('a subscriber drops a late original however many retries have followed its own, and skips no other', async ({
+  use,
+}) => {
+  const { connect } = await clusterOf(use, 1)
+  const { nextDedupId } = Session.prototype
+  const ids = []
+  use(() => void Object.assign(Session.prototype, { nextDedupId }))
+  Session.prototype.nextDedupId = function () {
+    return ids[ids.push(nextDedupId.call(this)) - 1]
+  }
+  const client = await connect(0, durable('p'))
+  const count = 3 * limits.subjectDedupIdsMax
+  for (let messageId = 1; messageId <= count; messageId++)
+    client.send({ cmd: 'publish', topic: 't', payload: 'x', qos: 2, messageId })
+  await until(() => ids.length === count)
+  const [seen, missing] = [{ ids: [], retries: [] }, ids[20]]
+  for (const id of ids) if (id !== missing) assert.ok(addSeen(seen, id, true))
+  assert.equal(
+    ids.filter((id) => addSeen(seen, id, false)),
+    [missing],
+  )
+})
 
 test.run()
