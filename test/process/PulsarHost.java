@@ -19,8 +19,10 @@ public class PulsarHost {
   static String stateOf(Consumer<byte[]> consumer, Message<byte[]> message) {
     var connection = ((MessageImpl<?>) ((TopicMessageImpl<?>) message).getMessage()).getCnx().ctx().channel();
     var sinceMs = System.currentTimeMillis() - consumer.getLastDisconnectedTimestamp();
-    var state = ",\"state\":\"redelivery %d over %s, last disconnected %d ms ago\",\"redeliveries\":%1$d,\"isClosed\":%b";
-    return state.formatted(message.getRedeliveryCount(), connection, sinceMs, !connection.isActive());
+    var state = ",\"state\":\"redelivery %d over %s, last disconnected %d ms ago\"";
+    var peer = ((java.net.InetSocketAddress) connection.remoteAddress()).getAddress().getHostAddress();
+    var ending = connection.isActive() && sinceMs > 1000 ? "" : ",\"endingAt\":\"" + peer + "\"";
+    return state.formatted(message.getRedeliveryCount(), connection, sinceMs) + ending;
   }
 
   static void onMessage(String topic, Consumer<byte[]> consumer, Message<byte[]> message) {

@@ -13,13 +13,23 @@ export const outageMsMax = 160_000
 
 const lengthsMs = [1_000, 3_000, 6_000, 10_000, 20_000, 40_000]
 const calmMs = 2_000
+const micros = () => Number(process.hrtime.bigint() / 1_000n)
 
 interface Site {
   host: Host
   address: string
 }
 
+/** The times are microseconds on the monotonic clock. */
+export interface Cut {
+  from: number
+  to: number
+  /** Whether the cut lay between the host with this name and the host with this address. */
+  separates(host: string, address: string): boolean
+}
+
 interface Clients {
+  onCut?(cut: Cut): void
   /** For each kind of client, a number that grows while the clients of this host make progress. */
   progressOf(host: Host): Record<string, number>
   /** Waits for a condition, and fails as soon as a client has failed. */
@@ -81,7 +91,13 @@ export async function causeOutages(sites: readonly Site[], count: number, client
     const [at, ms] = [random.int(0, sites.length - 1), random.pick(lengthsMs)]
     const outage = `${hosts[at].name} ${kind} for ${ms / 1_000} s`
     const stalls = new Stalls(hosts.toSpliced(at, 1), clients)
-    await cause(sites[at], sites[(at + 1) % sites.length], ms)
+    const [site, next, from] = [sites[at], sites[(at + 1) % sites.length], micros()]
+    await cause(site, next, ms)
+    const separates = (name: string, address: string) => {
+      const ends = sites.filter((each) => each.host.name === name || each.address === address)
+      return ends.length === 2 && ends.includes(site) && (kind === 'cut off' || ends.includes(next))
+    }
+    if (kind !== 'paused') clients.onCut?.({ from, to: micros(), separates })
     const before = counts()
     await clients.reach(() => counts().every((now, i) => now > before[i]), `all clients go on after this: ${outage}`)
     await sleep(calmMs)

@@ -61,6 +61,7 @@ async function story(tools: TestTools): Promise<void> {
     await causeOutages(sitesOf(hosts), outages, {
       progressOf: ({ name: host }) =>
         Object.fromEntries(topics.map((topic) => [topic, ledger.count('confirmed', { host, topic })])),
+      onCut: (cut) => ledger.cuts.push(cut),
       reach: (condition, what) => reach(hosts, condition, what),
     })
 

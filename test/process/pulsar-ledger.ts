@@ -1,4 +1,5 @@
 /** Judges what the clients of `pulsar-hosts.test.ts` have printed. */
+import type { Cut } from './outages.ts'
 
 /** A host numbers its messages, and has keys of its own. `due` is the time of a delayed message. */
 interface Message {
@@ -21,10 +22,8 @@ export interface Line {
   time?: number
   /** What the Java client knew about the delivery. It only helps to explain a violation. */
   state?: string
-  /** The redelivery count of the Java client's copy. */
-  redeliveries?: number
-  /** Whether the connection that brought the copy has closed. */
-  isClosed?: boolean
+  /** The address of the peer, if the Java client has just lost its connection or its consumer there. */
+  endingAt?: string
 }
 
 type Event = Line & { host: string; id: string }
@@ -34,8 +33,9 @@ const keySharedTopic = 'orders'
 
 export class PulsarLedger {
   readonly subscriptions: readonly string[]
+  readonly cuts: Cut[] = []
   readonly #events: Event[] = []
-  readonly #late = new Set<Event>()
+  readonly #heldUp = new Set<Event>()
   /** The counts for each type, client and subscription, and the ids for each type and subscription. */
   readonly #counts = new Map<string, number>()
   readonly #ids = new Map<string, Set<string>>()
@@ -99,19 +99,26 @@ export class PulsarLedger {
     const delayed = confirmed.filter(({ message }) => message.due !== null)
     const { size } = this.#idsOf('acknowledged', 'java')
     const receipts =
-      size > 0 ? [`${size} acknowledged with a receipt (${this.#late.size} earlier copies came later)`] : []
+      size > 0 ? [`${size} acknowledged with a receipt (${this.#heldUp.size} copies were held up in cuts)`] : []
     return [`${confirmed.length} confirmed (${delayed.length} delayed)`, ...received, ...receipts].join(', ')
   }
 
   *#revived(subscription: string): Generator<string> {
-    const acknowledged = new Map<string, Event>()
+    const acknowledged = new Map<string, number>()
     for (const event of this.#historyOf({ subscription })) {
-      if (event.type === 'acknowledged') acknowledged.set(event.id, event)
+      if (event.type === 'acknowledged' && !acknowledged.has(event.id)) acknowledged.set(event.id, event.at)
       if (event.type !== 'received' || !acknowledged.has(event.id)) continue
-      // Such a copy was sent before the acknowledged one, and waited in the connection of a host that was cut off.
-      if (event.isClosed && event.redeliveries < acknowledged.get(event.id).redeliveries) this.#late.add(event)
+      if (this.#wasHeldUp(event, acknowledged.get(event.id))) this.#heldUp.add(event)
       else yield `${receiptOf(event)} after its acknowledgement was confirmed: ${this.#storyOf(event)}`
     }
+  }
+
+  /** A copy that was sent into a cut arrives when TCP next retransmits, which takes at most as long as the cut again. */
+  #wasHeldUp({ host, endingAt, at }: Event, acknowledgedAt: number): boolean {
+    return this.cuts.some(
+      ({ separates, from, to }) =>
+        endingAt !== undefined && separates(host, endingAt) && from < acknowledgedAt && at < 2 * to - from + 1e6,
+    )
   }
 
   #storyOf({ id, subscription, at, message }: Event): string {
