@@ -6,6 +6,7 @@ import { AmqpClient } from '../../sim/workload/gateway/amqp-client.ts'
 import { Pipe } from '../../sim/workload/gateway/pipe.ts'
 import { SqsClient } from '../../sim/workload/gateway/sqs-client.ts'
 import { Connection } from '../../sim/workload/kafka/connection.ts'
+import { Rng } from '../../sim/world/random.ts'
 import { cutOff, on } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { faults, leaderFirst, random, valuesIn, withGateways } from './simulated.ts'
@@ -167,38 +168,41 @@ test(
   slow,
 )
 
-test(
-  'a CONNECT that waits on a paused peer takes no MQTT session over, and its message without an answer arrives',
-  () =>
-    withGateways(openMqtt, async ({ world, brokers }) => {
-      const connect = ({ host, accept }, ...packets) => {
-        const client = { bytes: '', isClosed: false }
-        const onData = (chunk) => {
-          client.bytes += chunk
+// The seeds split the client's bytes at different places.
+for (const seed of [2, 3, 5])
+  test(
+    `a CONNECT that waits on a paused peer takes no MQTT session over, and its message without an answer arrives (${seed})`,
+    () =>
+      withGateways(openMqtt, async ({ world, brokers }) => {
+        const splits = new Rng(seed)
+        const connect = ({ host, accept }, ...packets) => {
+          const client = { bytes: '', isClosed: false }
+          const onData = (chunk) => {
+            client.bytes += chunk
+          }
+          const pipe = new Pipe({ onData, onClosed: () => Object.assign(client, { isClosed: true }) }, splits)
+          host.within(() => {
+            accept(pipe)
+            for (const packet of [{ cmd: 'connect', clientId: 'door', keepalive: 0 }, ...packets])
+              pipe.send(generate(packet))
+          })
+          return Object.assign(client, { end: () => host.within(() => pipe.end()) })
         }
-        const pipe = new Pipe({ onData, onClosed: () => Object.assign(client, { isClosed: true }) }, random)
-        host.within(() => {
-          accept(pipe)
-          for (const packet of [{ cmd: 'connect', clientId: 'door', keepalive: 0 }, ...packets])
-            pipe.send(generate(packet))
-        })
-        return Object.assign(client, { end: () => host.within(() => pipe.end()) })
-      }
-      const [a, b] = brokers
-      connect(a).end()
-      await world.sleep(5_000)
-      a.host.pause()
-      const publish = (payload, qos) => ({ cmd: 'publish', topic: 'news', payload, qos, messageId: 1 })
-      connect(a, publish('repeated elsewhere', 1), publish('unanswered', 0)).end()
-      const next = connect(b, { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'news', qos: 0 }] })
-      await world.sleep(15_000)
-      a.host.resume()
-      await world.sleep(15_000)
-      assert.is(next.isClosed, false)
-      assert.match(next.bytes, 'unanswered')
-      assert.not.match(next.bytes, 'repeated elsewhere')
-    }),
-  slow,
-)
+        const [a, b] = brokers
+        connect(a).end()
+        await world.sleep(5_000)
+        a.host.pause()
+        const publish = (payload, qos) => ({ cmd: 'publish', topic: 'news', payload, qos, messageId: 1 })
+        connect(a, publish('repeated elsewhere', 1), publish('unanswered', 0)).end()
+        const next = connect(b, { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'news', qos: 0 }] })
+        await world.sleep(15_000)
+        a.host.resume()
+        await world.sleep(15_000)
+        assert.is(next.isClosed, false)
+        assert.match(next.bytes, 'unanswered')
+        assert.not.match(next.bytes, 'repeated elsewhere')
+      }),
+    slow,
+  )
 
 test.run()

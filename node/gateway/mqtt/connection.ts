@@ -1,5 +1,6 @@
 /** An MQTT connection. It executes the client's packets one at a time and in order, and ends the client's session. */
 import type { IConnectPacket, IDisconnectPacket, IPublishPacket, ISubscribePacket, Packet } from 'mqtt-packet'
+import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -55,6 +56,7 @@ export class Connection implements Conversation {
   #pingTimer: Timer | undefined
   /** True once further packets are ignored. A client that only closes its socket still has its packets executed. */
   #isFailed = false
+  readonly #ends = new Wakeup()
   /** Defined once the connection has begun to end. */
   #released: Promise<void> | undefined
 
@@ -185,6 +187,8 @@ export class Connection implements Conversation {
     const claim = (id: string, asked: Partial<SessionOptions>) =>
       scope.subjects.session(`mqtt/${id}`, sink, { ...asked, ...callbacks, takesOver: true }).catch(unavailable)
     let claimed = isWanted() ? await claim(clientId, { ...options, isWanted }) : undefined
+    // The rest of a departed client's input may still be on its way here.
+    if (claimed === undefined && !isWanted() && !this.#isEnding) await this.#ends.next()
     if (claimed === undefined && !isWanted() && this.#inputs.length === 0) return
     // The messages that the client sent without waiting still count, so they get a session of their own.
     if (claimed === undefined && !isWanted()) claimed = await claim(`auto-${broker.randomId()}`, {})
@@ -254,6 +258,7 @@ export class Connection implements Conversation {
   #end(): void {
     if (this.#isEnding) return
     this.#pingTimer?.cancel()
+    this.#ends.wake()
     this.#released = this.#release()
     this.#client.leaving.add(this.#released)
     this.#mqtt?.stop()
