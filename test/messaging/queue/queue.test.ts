@@ -186,7 +186,8 @@ test('delayed records wait for their time without keeping others waiting', () =>
     const [a] = world.peers
     const queue = a.queue<string>('jobs')
     await queue.receive()
-    const sent = world.now
+    // A peer's wall clock has whole milliseconds.
+    const sent = Math.floor(world.now)
     await queue.send('later', { delayMs: 6_000 })
     await queue.send('now')
     assert.equal(valuesOf(await queue.receive({ max: 10, waitMs: 1_000 })), ['now'])
