@@ -44,8 +44,9 @@ test(
       const before = world.time.elapsed()
       await on(leaving, (peer) => peer.drain())
       assert.ok(world.time.elapsed() - before < 2_000)
-      const state = await stateOn(other)
-      assert.ok(state.leader !== undefined && state.leader !== leader)
+      // The third voter may not have heard of the new leader yet.
+      const states = await Promise.all(hosts.filter((host) => host !== leaving).map(stateOn))
+      assert.ok(states.some((state) => state.leader !== undefined && state.leader !== leader))
       await leaving.stop()
       await world.sleep(90_000)
       assert.is((await stateOn(other)).voters.length, 3)

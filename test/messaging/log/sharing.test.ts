@@ -48,9 +48,11 @@ function withLog(name, story) {
 const keep = () => undefined
 const exclusive = { mode: 'exclusive', name: '', leaseMs: 5_000, priority: 0, unackedMax: 9, consumersMax: 9 }
 
-withLog('consumers on three peers share one partition', async ({ fill, consume, status, until }) => {
+withLog('consumers on three peers share one partition', async ({ fill, consume, status, until, world }) => {
   const consumers = [0, 1, 2].map((at) => consume(at, 'shared'))
   await until(async () => (await status(1)).members.length === 3)
+  // A member's credit follows its join by a round trip.
+  await world.sleep(500)
   await fill(0, upTo(300))
   await until(async () => (await status(1)).lag === 0)
   assert.equal(sorted(valuesOf(...consumers)), upTo(300))
