@@ -12,6 +12,8 @@ export async function runChild([program = '', ...args]: readonly string[], env: 
   // A process group of its own lets us end everything that the command has started. It could not use a terminal.
   const isWindows = process.platform === 'win32'
   const detached = !isWindows && ![0, 1, 2].some(isatty)
+  // The command may announce itself, and the user answer with a signal, before `spawn` has returned.
+  for (const signal of passedSignals) process.on(signal, () => send(signal))
   const child = spawn(program, args, { env, detached, stdio: 'inherit', shell: isWindows })
   const send = (signal: NodeJS.Signals) => {
     if (!detached || child.pid === undefined) return void child.kill(signal)
@@ -22,7 +24,6 @@ export async function runChild([program = '', ...args]: readonly string[], env: 
       if (!['ESRCH', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
     }
   }
-  for (const signal of passedSignals) process.on(signal, () => send(signal))
   try {
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals]
     return code ?? 128 + constants.signals[signal]
