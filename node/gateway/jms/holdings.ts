@@ -33,7 +33,8 @@ export class HeldMessage implements Held, Tagged {
   readonly tag: number
   since: number
   /** Undefined for a message of a browser or a non-durable subscription, which no queue keeps. */
-  readonly record: Settleable | undefined
+  record: Settleable | undefined
+  readonly #key: string | undefined
   readonly #id: string | undefined
   readonly #holdings: Holdings
   readonly #onSettled: () => void
@@ -41,10 +42,11 @@ export class HeldMessage implements Held, Tagged {
   /** True while a commit decides about the message. Nothing else may settle the message then. */
   isCommitting = false
 
-  constructor(holdings: Holdings, { settlement, id }: Offered, onSettled: () => void) {
+  constructor(holdings: Holdings, { settlement, id }: Offered, key: string | undefined, onSettled: () => void) {
     this.tag = holdings.unsettled.nextTag()
     this.since = holdings.parts.clock.now()
     this.record = settlement
+    this.#key = key
     this.#id = id
     this.#holdings = holdings
     this.#onSettled = onSettled
@@ -81,9 +83,10 @@ export class HeldMessage implements Held, Tagged {
 
   settle(act: (record: Settleable) => Promise<void> | void): void {
     if (this.isSettled || this.isCommitting) return
-    const { unsettled, parts } = this.#holdings
+    const { unsettled, byKey, parts } = this.#holdings
     this.isSettled = true
     unsettled.take(this.tag, false)
+    if (this.#key !== undefined) byKey.delete(this.#key)
     parts.budget.addUnsettled(-1)
     this.#onSettled()
     if (this.record !== undefined) parts.pending.add(act(this.record))
@@ -93,14 +96,29 @@ export class HeldMessage implements Held, Tagged {
 export class Holdings {
   readonly parts: HoldingsParts
   readonly unsettled: Unsettled<HeldMessage>
+  /** The unsettled messages of queues. */
+  readonly byKey = new Map<string, HeldMessage>()
 
   constructor(parts: HoldingsParts) {
     this.parts = parts
     this.unsettled = new Unsettled(parts.clock)
   }
 
-  hold(record: Offered, onSettled: () => void): Held {
-    const held = new HeldMessage(this, record, onSettled)
+  /**
+   * After a pause or a network partition, a queue can offer a message that the client still holds. The client's copy
+   * then stands for the new delivery. ActiveMQ's client would reject a second copy, before it has processed the first.
+   */
+  adopt(record: Offered, key: string): boolean {
+    const held = this.byKey.get(key)
+    if (held === undefined) return false
+    held.record = record.settlement
+    held.since = this.parts.clock.now()
+    return true
+  }
+
+  hold(record: Offered, key: string | undefined, onSettled: () => void): Held {
+    const held = new HeldMessage(this, record, key, onSettled)
+    if (key !== undefined) this.byKey.set(key, held)
     this.unsettled.add(held)
     this.parts.budget.addUnsettled(1)
     return held

@@ -120,7 +120,7 @@ export class QueueSource implements Source {
       mayRead: (headers) => !this.#parts.isShared || destinationOf(headers) !== undefined,
       onDelivery: (record) => {
         const destination = destinationOf(record.headers)
-        if (destination !== undefined) subscription.deliver(record, destination)
+        if (destination !== undefined) subscription.deliver(record, destination, queue.name)
         else Promise.resolve(record.ackPatiently()).catch(this.#reporting('skip a forbidden message'))
       },
       onCancelled: () => {

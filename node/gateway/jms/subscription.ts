@@ -79,8 +79,12 @@ export class Subscription implements JmsSubscription {
     return hasRoom
   }
 
-  deliver(record: Offered, destination: Destination): void {
+  /** `queue` is the queue that lends the record, if any. */
+  deliver(record: Offered, destination: Destination, queue?: string): void {
     const { holdings, sink, newId } = this.#parts
+    // The ids of a log begin again when its queue is deleted and created.
+    const key = queue === undefined || record.id === undefined ? undefined : `${record.id} ${record.time} ${queue}`
+    if (key !== undefined && holdings.adopt(record, key)) return
     const { attempt = 1, headers } = record
     const message = messageOf(record, newId)
     const originalDestination = destination.kind === 'queue' ? originIn(headers) : undefined
@@ -91,7 +95,7 @@ export class Subscription implements JmsSubscription {
       originalDestination,
       attempt: holdings.parts.redeliveries.attemptOf(record, record.isOvertaken ? 2 : attempt),
       isFirstOfGroup: destination.kind === 'queue' && this.#startsGroup(destination.name, message),
-      held: holdings.hold(record, this.#onSettled),
+      held: holdings.hold(record, key, this.#onSettled),
     })
   }
 

@@ -1,6 +1,7 @@
 /** Collects the sends and acknowledgements of a local transaction, and hands them to the core as one commit. */
 
 import { awaitedElsewhere } from '../../base/tasks.ts'
+import type { Settleable } from '../../broker/consumer.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Budget } from '../kit/budget.ts'
 import { type Destination, isTemporary, textOf } from './destination.ts'
@@ -97,7 +98,10 @@ export class Transaction implements JmsTransaction {
       failure = jmsErrorOf(error)
     }
     for (const each of held) each.isCommitting = false
-    if (failure === undefined || failure.reason === 'unknown-outcome') for (const each of held) each.settle(() => {})
+    // A delivery that a message has adopted during the commit is not part of the commit.
+    const committed = new Set(acks)
+    const finish = (record: Settleable) => (committed.has(record) ? undefined : failure ? record.nack() : record.ack())
+    if (failure === undefined || failure.reason === 'unknown-outcome') for (const each of held) each.settle(finish)
     if (failure !== undefined) throw failure
   }
 

@@ -191,4 +191,34 @@ test(
   slow,
 )
 
+test(
+  'a message that returns to a connection that still holds it is not sent again, and the first copy settles it',
+  async ({ use }) => {
+    const peer = await peerOf(use)
+    const client = await (await endpointOf(use, { peer })).connect()
+    await client.send('in', 'prefetched')
+    const queue = peer.queue('in', { codec: 'bytes', visibilityMs: 200 })
+    await queue.stats()
+    const first = await client.consume('in', { prefetchSize: 1 })
+    const message = await first.next()
+    const [taken] = await peer.queue('in', { codec: 'bytes', visibilityMs: 60_000 }).receive({ waitMs: 30_000 })
+    await taken.nack({ delayMs: 0 })
+    await client.send('in', 'later')
+    // ActiveMQ's client would send a second copy to the dead letters, although it has not processed the first.
+    const second = await client.consume('in')
+    const later = await second.next()
+    assert.is(later.text, 'later')
+    await second.ack(later)
+    const transaction = client.begin()
+    await first.ack(message, { transactionId: transaction.id })
+    assert.equal(await Promise.all([first.poll(500), second.poll(500)]), [undefined, undefined])
+    await transaction.commit()
+    await until(async () => {
+      const { ready, inFlight } = await queue.stats()
+      return ready + inFlight === 0
+    })
+  },
+  slow,
+)
+
 test.run()
