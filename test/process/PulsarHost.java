@@ -21,8 +21,16 @@ public class PulsarHost {
     var sinceMs = System.currentTimeMillis() - consumer.getLastDisconnectedTimestamp();
     var state = ",\"state\":\"redelivery %d over %s, last disconnected %d ms ago\"";
     var peer = ((java.net.InetSocketAddress) connection.remoteAddress()).getAddress().getHostAddress();
-    var ending = connection.isActive() && sinceMs > 1000 ? "" : ",\"endingAt\":\"" + peer + "\"";
-    return state.formatted(message.getRedeliveryCount(), connection, sinceMs) + ending;
+    return state.formatted(message.getRedeliveryCount(), connection, sinceMs) + ",\"peer\":\"" + peer + "\"";
+  }
+
+  static void reportDisconnections(String topic, Consumer<byte[]> consumer) {
+    long[] last = {0};
+    timer.scheduleWithFixedDelay(() -> {
+      var at = consumer.getLastDisconnectedTimestamp();
+      if (at > last[0]) say("disconnected", topic, "");
+      last[0] = at;
+    }, 0, 100, TimeUnit.MILLISECONDS);
   }
 
   static void onMessage(String topic, Consumer<byte[]> consumer, Message<byte[]> message) {
@@ -57,11 +65,12 @@ public class PulsarHost {
     var client = PulsarClient.builder().serviceUrl(args[2]).tlsTrustCertsFilePath(args[3]).authentication(login)
         .operationTimeout(120, TimeUnit.SECONDS).build();
     for (var topic : new String[] {"jobs", "orders"}) {
-      client.newConsumer().topic(topic).subscriptionName("java")
+      var subscribed = client.newConsumer().topic(topic).subscriptionName("java")
           .subscriptionType(topic.equals("jobs") ? SubscriptionType.Shared : SubscriptionType.Key_Shared)
           .isAckReceiptEnabled(true).acknowledgmentGroupTime(0, TimeUnit.SECONDS).enableBatchIndexAcknowledgment(true)
           .negativeAckRedeliveryDelay(500, TimeUnit.MILLISECONDS)
           .messageListener((consumer, message) -> onMessage(topic, consumer, message)).subscribe();
+      reportDisconnections(topic, subscribed);
       say("subscribed", topic, "");
     }
   }

@@ -10,7 +10,7 @@ interface Message {
 
 export interface Line {
   /** A consumer prints `processed` before an acknowledgement, and `acknowledged` when it has the receipt. */
-  type: 'subscribed' | 'sent' | 'confirmed' | 'drained' | 'received' | 'processed' | 'acknowledged'
+  type: 'subscribed' | 'sent' | 'confirmed' | 'drained' | 'received' | 'processed' | 'acknowledged' | 'disconnected'
   topic: string
   /** Microseconds on the monotonic clock, which the hosts share. */
   at: number
@@ -22,8 +22,8 @@ export interface Line {
   time?: number
   /** What the Java client knew about the delivery. It only helps to explain a violation. */
   state?: string
-  /** The address of the peer, if the Java client has just lost its connection or its consumer there. */
-  endingAt?: string
+  /** The address of the peer from which the Java client has received the message. */
+  peer?: string
 }
 
 type Event = Line & { host: string; id: string }
@@ -113,12 +113,15 @@ export class PulsarLedger {
     }
   }
 
-  /** A copy that was sent into a cut arrives when TCP next retransmits, which takes at most as long as the cut again. */
-  #wasHeldUp({ host, endingAt, at }: Event, acknowledgedAt: number): boolean {
-    return this.cuts.some(
-      ({ separates, from, to }) =>
-        endingAt !== undefined && separates(host, endingAt) && from < acknowledgedAt && at < 2 * to - from + 1e6,
-    )
+  /**
+   * A copy that was sent into a cut arrives when TCP next retransmits, which takes at most as long as the cut again. The
+   * peer has ended that consumer meanwhile, and the client's listener runs just before or just after the client learns so.
+   */
+  #wasHeldUp({ host, topic, peer, at }: Event, acknowledgedAt: number): boolean {
+    const isEnding = this.#select({ type: 'disconnected', host, topic }).some((each) => Math.abs(each.at - at) < 1e6)
+    const wasBetween = ({ separates, from, to }: Cut) =>
+      separates(host, peer) && from < acknowledgedAt && at < 2 * to - from + 1e6
+    return isEnding && this.cuts.some(wasBetween)
   }
 
   #storyOf({ id, subscription, at, message }: Event): string {
