@@ -27,7 +27,8 @@ const lanes = ['mqtt-qos-1', 'mqtt-qos-2', 'stomp-to-amqp10', 'amqp10-to-stomp',
 class Lane {
   readonly name: string
   readonly ready = new Set<string>()
-  readonly accepted = new Set<string>()
+  /** When each message was accepted. */
+  readonly accepted = new Map<string, number>()
   readonly acceptedOn = new Map<string, number>()
   /** With MQTT, every host must receive each message. A message in a queue goes to any one host. */
   readonly #received = new Map<string, Set<string>>()
@@ -43,7 +44,7 @@ class Lane {
     this.#received.set(receiver, received)
     if (type === 'accepted') this.acceptedOn.set(host, (this.acceptedOn.get(host) ?? 0) + 1)
     if (type === 'ready') this.ready.add(host)
-    else if (type === 'accepted') this.accepted.add(id)
+    else if (type === 'accepted') this.accepted.set(id, Date.now())
     else if (received.has(id)) this.repeats++
     else received.add(id)
   }
@@ -52,9 +53,12 @@ class Lane {
     return `${this.name} ${this.accepted.size} (${this.missing().length} on the way, ${this.repeats} repeated)`
   }
 
+  /** After a reconnect, MQTT.js sends its backlog one message at a time, so the last can still be on its way. */
   missing(): string[] {
     return [...this.#received].flatMap(([receiver, ids]) =>
-      [...this.accepted.difference(ids)].map((id) => `${this.name}: ${id} has not reached ${receiver}`),
+      [...this.accepted]
+        .filter(([id]) => !ids.has(id))
+        .map(([id, at]) => `${this.name}: ${id}, accepted ${Date.now() - at} ms ago, has not reached ${receiver}`),
     )
   }
 }
