@@ -21,7 +21,7 @@ const test = suite('gateway')
 const MiB = 2 ** 20
 const listen = '127.0.0.1:0'
 
-async function machineOf(use, options = {}) {
+async function machineOf(use, options = {}, ports = {}) {
   const { clientBlockedMs } = limits
   limits.clientBlockedMs = 100
   use(() => Object.assign(limits, { clientBlockedMs }))
@@ -33,7 +33,7 @@ async function machineOf(use, options = {}) {
   }
   const disk = { ...memoryDisk(), isMemory: false, room }
   const memory = () => ({ memoryBytes: machine.memoryBytes, memoryBytesMax: 1_000 * MiB })
-  const peer = await peerOn(use, { disk, memory }, options)
+  const peer = await peerOn(use, { disk, memory, ...ports }, options)
   const leave = async (bytes) => {
     machine.freeBytes = bytes
     return (await peer.status()).state
@@ -82,6 +82,20 @@ test('an AMQP publisher waits for disk space and loses nothing, while its other 
   await leave(1_000 * MiB)
   await sending
   assert.equal([heard, (await channel.checkQueue('jobs')).messageCount], [['low on disk', 'go on'], 5])
+})
+
+test('publishers go on when the disk has room, without waiting for a measurement of the memory', async ({
+  use,
+  dir,
+}) => {
+  const { leave, open } = await machineOf(use, { data: dir() }, { memory: undefined })
+  const { heard, send } = await amqpOf(use, open)
+  await leave(0)
+  const sending = send(1)
+  await until(() => heard.length > 0)
+  await leave(1_000 * MiB)
+  await sending
+  assert.equal(heard, ['low on disk', 'go on'])
 })
 
 test('a blocked AMQP client cannot close before its messages are stored', async ({ use }) => {

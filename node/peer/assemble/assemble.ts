@@ -33,8 +33,10 @@ const earlyEventsMs = 1_000
 
 export async function assemble(assembly: Assembly): Promise<void> {
   const network = await assembleNetwork(assembly)
-  assembly.modules = withAdministration(assembly, { ...network, ...assembleMessaging(assembly, network) })
-  watchDisk(assembly, assembly.modules)
+  const modules = { ...network, ...assembleMessaging(assembly, network) }
+  // `Pressure` reads this peer's card when the disk changes, so the card must change first.
+  watchDisk(assembly, modules)
+  assembly.modules = withAdministration(assembly, modules)
   noteFacts(assembly.modules)
   await resume(assembly, assembly.modules)
 }
