@@ -153,7 +153,7 @@ export class Commits {
   /** `own` are the messages that need no reservation. Resolves with false if a leader has refused the others. */
   async #applyThroughJournal(commit: Commit, own: readonly CommitAck[]): Promise<boolean> {
     const { writes, acks, reserved } = commit
-    const [id, effects] = [this.#nextId(), this.#effects]
+    const [id, effects, beganAt] = [this.#nextId(), this.#effects, this.#options.clock.now()]
     this.#applying.add(id.number)
     try {
       try {
@@ -173,7 +173,9 @@ export class Commits {
       }
       if (!(await effects.reserve(id, reserved))) {
         this.#onFinished(id)
-        return false
+        // A leader also refuses a commit that another peer has finished, and no peer finishes a commit this young.
+        if (this.#options.clock.now() - beganAt < limits.commitAckMs) return false
+        throw new Error('another peer may have finished the commit')
       }
       // The commit has happened. If applying it fails, the finisher tries again.
       const applying = [effects.write(withDedupIds(id, writes)), ...own.map(async (each) => each.ack())]

@@ -1,10 +1,12 @@
 /** Only a queue's leader, or a message's holder, says whether a delivery is still valid. */
 import * as assert from 'uvu/assert'
+import { Effects } from '../../../node/messaging/commit/effects.ts'
 import { openSqs } from '../../../node/streams.ts'
 import { SqsClient } from '../../../sim/workload/gateway/sqs-client.ts'
 import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
 import { faults, random, withGateways } from '../../gateway/simulated.ts'
 import { codeOf } from '../../helper/mesh.ts'
+import { spy } from '../../helper/spy.ts'
 import { suite } from '../../helper/suite.ts'
 import { scopeOf } from '../log/block-tools.ts'
 
@@ -78,9 +80,10 @@ for (const [state, begin] of Object.entries(faults))
           const again = await receive(b, 'orders', 12_000)
           if (again.length > 0) await commit(b, 'by b', again)
           end()
-          await committing
-          await world.sleep(20_000)
           const winner = again.length > 0 ? 'by b' : 'by a'
+          const untrue = winner === 'by a' ? 'TransactionAborted' : 'none'
+          assert.is.not(await committing, untrue, `after ${afterMs} ms, the result is ${winner}`)
+          await world.sleep(20_000)
           assert.equal(await takeResults(b), [winner], `after ${afterMs} ms`)
           assert.is((await on(b, (peer) => peer.queue('orders').stats())).records, 0)
           winners.add(winner)
@@ -89,6 +92,26 @@ for (const [state, begin] of Object.entries(faults))
       }),
     slow,
   )
+
+test(
+  'a commit is not reported as aborted if another peer has finished it before its author reached the leader',
+  ({ use }) =>
+    withResults(async ({ world, hosts: [a, b] }) => {
+      await send(b, 'orders', 7)
+      const { reserve } = Effects.prototype
+      const spied = spy(use, Effects.prototype, 'reserve', async function (...given) {
+        spied.restore()
+        cutOff(world, a)
+        await world.sleep(20_000)
+        cutOff(world)
+        await world.sleep(5_000)
+        return a.within(() => reserve.apply(this, given))
+      })
+      assert.is(await codeOf(commit(a, 'by a', await receive(a, 'orders'))), 'CommitUnknown')
+      assert.equal(await takeResults(b), ['by a'])
+    }),
+  slow,
+)
 
 test(
   'with a quorum, a classic queue confirms no commit and no receipt on a peer that is cut off within its lease',
