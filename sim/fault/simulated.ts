@@ -150,10 +150,13 @@ export class SimulatedPeers implements SimulatedTarget {
         const path = random.pick(paths)
         const isIndex = path.endsWith('.idx')
         const at = disk.flipBit(path, undefined, (from) => isIndex || atlas.permits(name, { path, from, to: from + 1 }))
-        // A peer rebuilds a damaged index, and replays its journal, so neither may lose or report anything.
-        if (at === undefined || isIndex || watcher.isJournaled(path, at.position)) return
+        // A peer rebuilds a damaged index, and replays its journal at its start, so neither may lose or report anything.
+        if (at === undefined || isIndex) return
+        const isJournaled = watcher.isJournaled(path, at.position)
+        if (isJournaled && !peer.running) return
         history.note(name, 'lost', `a bit of ${path} at ${at.position}`, {
-          file: path,
+          // A running peer replays its journal only if it crashes before the next checkpoint.
+          ...(!isJournaled && { file: path }),
           ...at,
           missedBatches: watcher.copiesIn({ path, from: at.position, to: at.position + 1 }).length === 0,
           topics: watcher.onDamage(path),
