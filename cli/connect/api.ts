@@ -1,4 +1,5 @@
 /** Opens the local API with the token and port of the previous run, so that clients can reconnect after a restart. */
+import { validateHeaderValue } from 'node:http'
 import { type Gateway, GrapevineError, type Peer, startGateway } from '../../node/index.ts'
 import { lastApiIn, tokenIn } from './folder.ts'
 
@@ -12,7 +13,7 @@ export async function openApi(peer: Peer, folder: string | null, listen?: string
   const known = <T>(read: (folder: string) => Promise<T>) =>
     folder === null ? undefined : read(folder).catch(() => undefined)
   // GRAPEVINE_TOKEN can set the token, because a peer in memory has no directory where commands could read it.
-  const token = process.env.GRAPEVINE_TOKEN?.trim() || (await known(tokenIn))
+  const token = process.env.GRAPEVINE_TOKEN?.trim() || (await known(usableTokenIn))
   const remote = remoteOf(listen, tls)
   const options = { peer, remote, ...(token && { token }) }
   if (listen !== undefined && remote === undefined)
@@ -23,6 +24,13 @@ export async function openApi(peer: Peer, folder: string | null, listen?: string
   // If the last address is unusable, a free port is taken. Any other failure recurs below.
   const again = isFree && (await startGateway({ ...options, listen: last }).catch(() => undefined))
   return again || startGateway(options)
+}
+
+/** Rejects if damage has left a token that no client could send. */
+async function usableTokenIn(folder: string): Promise<string | undefined> {
+  const token = await tokenIn(folder)
+  validateHeaderValue('authorization', token ?? '')
+  return token
 }
 
 /** Returns the token for the log, or a placeholder if the user has chosen it or if it works from other machines. */

@@ -62,6 +62,11 @@ story('up leaves its API, secret and token for its owner only, and the token sta
   const token = readFileSync(file('token'), 'utf8')
   const again = await here.up('host', alone)
   assert.equal([again.data, readFileSync(file('token'), 'utf8')], [peer.data, token])
+
+  assert.is(await again.stop(), 0)
+  writeFileSync(file('token'), Buffer.from(token).fill(0xe1, 3, 4))
+  const repaired = await here.up('host', alone)
+  assert.is((await repaired.run(['status'])).code, 0, 'a damaged token is replaced')
 })
 
 story('what up suggests can be pasted, whatever its folder is called', async (here) => {
