@@ -120,6 +120,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       me: options.host.id,
       open: (topic) => this.replicas.open(topic),
       wasShed: (topic) => this.replicas.wasShed(topic),
+      isBegun: async (topic) => ((await this.leaders.fetch(topic))?.term ?? 0) > 0,
     })
     this.leaders = new Leaders(this, options.presence)
     this.calls = new LeaderCalls(this, options)
@@ -320,6 +321,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       return
     }
     if (this.remotes !== undefined) this.creation.openIfFounder(entry)
+    this.recovery.onEntry(entry)
     // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
     // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
     for (const topic of this.#listeners.byKey.keys())

@@ -181,6 +181,31 @@ for (const count of [1, 2])
     slow,
   )
 
+for (const when of ['before', 'after'])
+  for (const crashAfterMs of [10, 20, 30, 50, 90])
+    test(
+      `a founder loses its state ${crashAfterMs} ms into a creation, which another peer repeats ${when} its return`,
+      () =>
+        withMesh(
+          3,
+          async ({ world, hosts: [a, b] }) => {
+            await on(a, (peer) => peer.log('first').create())
+            on(a, (peer) => peer.log('events').create()).catch(() => {})
+            await world.sleep(crashAfterMs)
+            deleteState(a)
+            if (when === 'before') await on(b, (peer) => peer.log('events').create())
+            await a.start()
+            await world.sleep(10_000)
+            if (when === 'after') await on(b, (peer) => peer.log('events').create())
+            await world.sleep(10_000)
+            await on(b, (peer) => peer.log('events').append('one'))
+            assert.equal(await valuesOf(a, 'events', 1), ['one'])
+          },
+          three,
+        ),
+      slow,
+    )
+
 test('lost users keep the ports closed, and a peer that never had users keeps them open', async () => {
   for (const hasUsers of [true, false])
     await withMesh(1, async ({ world, hosts: [a] }) => {

@@ -7,11 +7,12 @@ import { z } from 'zod'
 import { within } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import { awaitedElsewhere, expecting } from '../../../base/tasks.ts'
+import { awaitedElsewhere, expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, RecoveredPartition, TopicName } from '../../../base/types.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { isLogTopic } from '../../../base/wire/topic.ts'
 import type { Subject } from '../../../cluster/members/calls.ts'
-import { type LogEntries, type LogEntry, topicsOf } from '../catalog/entries.ts'
+import { founderOf, type LogEntries, type LogEntry, topicsOf } from '../catalog/entries.ts'
 import type { LogsOptions } from '../options.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { Waits } from '../waits.ts'
@@ -21,9 +22,11 @@ import { peerOf, type ReplicaId } from './replica-id.ts'
 export interface RecoveryOptions extends LogsOptions {
   readonly me: PeerId
   readonly waits: Waits
-  readonly entries: Pick<LogEntries, 'isDeleted' | 'ofTopic'>
+  readonly entries: Pick<LogEntries, 'all' | 'isDeleted' | 'ofTopic'>
   open(topic: TopicName): Promise<Partition>
   wasShed(topic: TopicName): boolean
+  /** Whether another peer reports that the partition has had a leader. */
+  isBegun(topic: TopicName): Promise<boolean>
   isThere(replica: ReplicaId): boolean
 }
 
@@ -46,6 +49,8 @@ const atOnce = 100
 
 export class Recovery {
   readonly #options: RecoveryOptions
+  /** The partitions that `recoverOwn` has taken on. Undefined unless this run began with damage. */
+  #own: Map<TopicName, Promise<void>> | undefined
 
   constructor(options: RecoveryOptions) {
     this.#options = options
@@ -93,32 +98,80 @@ export class Recovery {
 
   /**
    * Recovers the partitions whose only voter was this peer, before damage gave it a new replica id. No other replica
-   * can replace that voter, and its batches are still here.
+   * can replace that voter, and its batches are still here. A founder counts as the only voter until the others
+   * know that its first batch is committed.
    */
   async recoverOwn(): Promise<void> {
-    const { store, entries, wasShed } = this.#options
-    const topics = store.topics().filter((topic) => isLogTopic(topic) && entries.ofTopic(topic) && !wasShed(topic))
-    const recover = (topic: TopicName) => this.#recoverIfOwn(topic).catch(expecting('NoLog'))
+    const { store, entries } = this.#options
+    this.#own ??= new Map()
+    const stored = store.topics().filter((topic) => isLogTopic(topic) && entries.ofTopic(topic))
+    await this.#recoverEach([...stored, ...entries.all().flatMap((entry) => this.#foundedBefore(entry))])
+  }
+
+  /** Another peer can publish a log's entry long after the founder has won the claim. */
+  onEntry(entry: LogEntry): void {
+    if (this.#own === undefined) return
+    this.#options.clock.tasks.run('recover a log', this.#recoverEach(this.#foundedBefore(entry)), operatingErrors)
+  }
+
+  /** Returns the partitions whose founder is this peer under an earlier replica id. */
+  #foundedBefore(entry: LogEntry): TopicName[] {
+    return topicsOf(entry).filter((topic) => this.#isFormerSelf(founderOf(entry, topic)))
+  }
+
+  #isFormerSelf(replica: ReplicaId): boolean {
+    return peerOf(replica) === this.#options.me && !this.#options.isThere(replica)
+  }
+
+  async #recoverEach(topics: readonly TopicName[]): Promise<void> {
+    const own = this.#own as Map<TopicName, Promise<void>>
+    const recover = (topic: TopicName) =>
+      getOrAdd(own, topic, () =>
+        this.#recoverIfOwn(topic)
+          .catch(expecting('NoLog'))
+          .finally(() => own.delete(topic)),
+      )
     for (let from = 0; from < topics.length; from += atOnce)
       await Promise.all(topics.slice(from, from + atOnce).map(recover))
   }
 
   async #recoverIfOwn(topic: TopicName): Promise<void> {
-    const { me, open, isThere, members, entries, clock, waits } = this.#options
+    const { store, open, wasShed, isBegun, members, entries, clock, waits } = this.#options
+    if (wasShed(topic) || (!store.topics().includes(topic) && (await isBegun(topic)))) return
     const partition = await open(topic)
-    const isOrphaned = ({ electors } = partition) =>
+    const isOnlyMe = (voters: readonly ReplicaId[]) => voters.length === 1 && voters.every(this.#isFormerSelf, this)
+    // Until a change of voters is known to be committed, an election needs both the old and the new voters.
+    const isOrphaned = () =>
       entries.ofTopic(topic) !== undefined &&
-      electors.length > 0 &&
-      electors.every((voter) => peerOf(voter) === me && !isThere(voter))
+      [partition.voters, partition.stored.chain.newest?.voters ?? partition.electors].some(isOnlyMe)
     // If our segments were damaged too, an absent member may know of later voters.
     const areAllHere = () => members.entries.peers().every((peer) => members.cardOf(peer) !== undefined)
+    const isSafe = async () => {
+      if (!areAllHere() || !(await this.#fetchAll(partition))) return false
+      if (partition.term > 0 && isOnlyMe(partition.electors)) return true
+      return isOrphaned() && (await this.#isStuckEverywhere(partition)) && this.#fetchAll(partition)
+    }
     while (isOrphaned()) {
-      if (areAllHere() && (await this.#fetchAll(partition)) && areAllHere() && isOrphaned()) {
+      if ((await isSafe()) && areAllHere() && isOrphaned() && partition.leader === undefined) {
         await partition.recover()
         await waits.until(() => !isOrphaned(), limits.confirmTimeoutMs)
       }
       await clock.tasks.sleep(limits.logTickMs)
     }
+  }
+
+  /** Whether every other member reads its own replica, and finds no leader and no records that we lack. */
+  async #isStuckEverywhere(partition: Partition): Promise<boolean> {
+    const { me, members, calls, clock } = this.#options
+    const request = { topic: partition.topic, isDryRun: true }
+    const isStuckOn = async (peer: PeerId) => {
+      const ask = (signal: AbortSignal) => calls.call(peer, recoverCalls, request, signal)
+      const { stuck } = (await within(clock, limits.logRecoverMs, ask)) ?? {}
+      const { chain } = partition.stored
+      return stuck !== undefined && stuck.end <= chain.endOf(chain.held)
+    }
+    const others = members.entries.peers().filter((peer) => peer !== me)
+    return (await Promise.all(others.map(isStuckOn))).every(Boolean)
   }
 
   async #recoverHere(topic: TopicName, isDryRun: boolean): Promise<Outcome> {
