@@ -87,10 +87,12 @@ function runAmqp10() {
     all_errors_non_fatal: true,
     connection_details: () => ({ transport: 'tls', host: next(), port: 5672, options: tls }),
   })
+  // rhea keeps listening to a socket that has ended. A late error there would make it open a second connection.
+  connection.on('disconnected', () => connection.socket.removeAllListeners('error').on('error', () => undefined))
   const accepts = new WeakMap()
   const sender = connection.open_sender('amqp10-to-stomp')
   sender.on('accepted', ({ delivery }) => accepts.get(delivery)?.())
-  connection.on('disconnected', () => undefined).on('connection_error', () => undefined)
+  connection.on('connection_error', () => undefined)
   connection
     .open_receiver('stomp-to-amqp10')
     .on('receiver_open', () => print('ready', 'stomp-to-amqp10'))
