@@ -7,6 +7,8 @@ export const kafkaLimits = {
   kafkaItemsMax: 100_000,
   /** The size of the records in one response to `Fetch`, unless a single batch is larger. */
   kafkaFetchBytesMax: 16 * MiB,
+  /** A `Fetch` reads no further partitions once it has this many small pieces, of which most batches have two. */
+  kafkaFetchPartsMax: 20_000,
   /** The length of a group id, a transactional id or a member id. */
   kafkaNameCharsMax: 1_000,
   /** The ACLs of the cluster. Each is a registry entry. */

@@ -166,6 +166,8 @@ export const logLimits = {
   logShedMs: 3 * second,
   /** Such a copy stays for this long after a local read, so that occasional reads do not fetch it again each time. */
   logReadCopyMs: 600 * second,
+  /** The number of stored batches in one read of blocks. A batch takes about the same time, however small it is. */
+  logFetchBatchesMax: 1_000,
   /**
    * The minimum time that a leader stays in office before it moves leadership to a better replica. That is the replica
    * that receives most appends, or else the replica that ranks first.

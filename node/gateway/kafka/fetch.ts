@@ -123,7 +123,7 @@ async function readAll(
   const { budget, outbox } = session.client
   const limit = Math.min(bytesMax, limits.kafkaFetchBytesMax)
   const results: Fetched[] = []
-  let [next, bytes, isFull] = [0, 0, false]
+  let [next, bytes, parts, isFull] = [0, 0, 0, false]
   let previous: Promise<unknown> | undefined
   const readNext = async () => {
     for (let at = next++; at < wanted.length; at = next++) {
@@ -139,11 +139,14 @@ async function readAll(
       results[at] = fits ? result : { ...result, records: [], abortedTransactions: null }
       if (fits) bytes += size
       if (fits) budget.hold(size)
-      isFull ||= bytes > 0 && (!fits || bytes >= limit || outbox.isFull)
+      parts += result.records?.length ?? 0
+      const isLong = parts >= limits.kafkaFetchPartsMax || session.closed.aborted
+      isFull ||= bytes > 0 && (!fits || bytes >= limit || isLong || outbox.isFull)
     }
   }
   await Promise.all(Array.from({ length: readsAtOnce }, readNext)).finally(() => budget.hold(-bytes))
-  return { results, bytes, isFull }
+  // A partition whose read has stopped early has more records, so the client must not wait for its minimum size.
+  return { results, bytes, isFull: isFull || parts >= limits.logFetchBatchesMax }
 }
 
 async function readOne(

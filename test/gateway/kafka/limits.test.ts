@@ -28,6 +28,20 @@ function filling(bytes, records = []) {
   return [...records, zeros(2 * MiB - excess)]
 }
 
+test('a fetch of a backlog of small batches does a limited amount of work, and does not wait', async ({ use }) => {
+  const { client } = await start(use)
+  changeLimits(use, { logFetchBatchesMax: 5, kafkaFetchPartsMax: 5 })
+  for (let n = 0; n < 12; n++) await produce(client, 't', [{}])
+  const patient = { minBytes: MiB, maxWaitMs: 600_000 }
+  for (const offset of [0, 5]) {
+    const { records, highWatermark } = await fetchFrom(client, 't', offset, patient)
+    assert.equal([batchesIn(records).length, highWatermark], [5, 12])
+  }
+  const topics = [{ topic: 't', partitions: Array(30).fill({ partitionMaxBytes: MiB }) }]
+  const [{ partitions }] = (await client.send('fetch', { topics }, 12)).responses
+  assert.is(partitions.filter(({ records }) => records.length > 0).length, 8, 'only the reads that had begun')
+})
+
 test('the sizes of batches, records and fetches', async ({ use }) => {
   const { client } = await start(use)
   const send = (records, compression = 'zstd') => produce(client, 't', records, { compression })

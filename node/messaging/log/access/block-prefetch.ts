@@ -29,7 +29,9 @@ export class BlockPrefetch {
   async #read(partition: Partition, offset: number, bytesMax: number, own: object): Promise<void> {
     // The response goes first.
     await this.#clock.tasks.sleep(0)
-    for (let [next, bytes] = [offset, 0]; bytes < bytesMax && this.#latest.get(partition.topic) === own; ) {
+    let [next, bytes] = [offset, 0]
+    for (let left = limits.logFetchBatchesMax; left > 0; left--) {
+      if (bytes >= bytesMax || this.#latest.get(partition.topic) !== own) return
       const stored = next < partition.stored.chain.committedEnd ? await partition.batchAt(next) : undefined
       const blocks = stored && passingBlocksOf(stored.batch)
       if (stored === undefined || blocks === undefined) return

@@ -1,5 +1,6 @@
 /** Reads a replica's records as blocks, and finds records by time. See docs/internals/logs.md, "Reading blocks". */
 
+import { limits } from '../../../base/limits.ts'
 import type { CodecName } from '../../../base/types.ts'
 import {
   blockAt,
@@ -92,7 +93,7 @@ async function* blocksFrom(
   end: number,
   tombstones: CodecName | undefined,
 ): AsyncGenerator<Found> {
-  for (let next = offset; next < end; ) {
+  for (let next = offset, left = limits.logFetchBatchesMax; next < end && left > 0; left--) {
     const stored = await partition.batchAt(next)
     const blocks = stored && passingBlocksOf(stored.batch)
     if (stored === undefined || blocks === undefined) {
