@@ -23,8 +23,9 @@ interface Site {
 /** The times are microseconds on the monotonic clock. */
 export interface Cut {
   from: number
-  to: number
-  /** Whether the cut lay between the host with this name and the host with this address. */
+  /** When the last data that the outage held up goes on. TCP's next retransmission can take as long as a cut again. */
+  heldUntil: number
+  /** Whether the outage lay between the clients of the host with this name and the peer with this address. */
   separates(host: string, address: string): boolean
 }
 
@@ -94,10 +95,11 @@ export async function causeOutages(sites: readonly Site[], count: number, client
     const [site, next, from] = [sites[at], sites[(at + 1) % sites.length], micros()]
     await cause(site, next, ms)
     const separates = (name: string, address: string) => {
+      if (kind === 'paused') return address === site.address
       const ends = sites.filter((each) => each.host.name === name || each.address === address)
       return ends.length === 2 && ends.includes(site) && (kind === 'cut off' || ends.includes(next))
     }
-    if (kind !== 'paused') clients.onCut?.({ from, to: micros(), separates })
+    clients.onCut?.({ from, heldUntil: kind === 'paused' ? micros() : 2 * micros() - from, separates })
     const before = counts()
     await clients.reach(() => counts().every((now, i) => now > before[i]), `all clients go on after this: ${outage}`)
     await sleep(calmMs)

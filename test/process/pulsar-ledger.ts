@@ -99,7 +99,7 @@ export class PulsarLedger {
     const delayed = confirmed.filter(({ message }) => message.due !== null)
     const { size } = this.#idsOf('acknowledged', 'java')
     const receipts =
-      size > 0 ? [`${size} acknowledged with a receipt (${this.#heldUp.size} copies were held up in cuts)`] : []
+      size > 0 ? [`${size} acknowledged with a receipt (${this.#heldUp.size} copies were held up in outages)`] : []
     return [`${confirmed.length} confirmed (${delayed.length} delayed)`, ...received, ...receipts].join(', ')
   }
 
@@ -114,13 +114,13 @@ export class PulsarLedger {
   }
 
   /**
-   * A copy that was sent into a cut arrives when TCP next retransmits, which takes at most as long as the cut again. The
-   * peer has ended that consumer meanwhile, and the client's listener runs just before or just after the client learns so.
+   * A copy that was sent into a cut, or that waited in a paused peer's output, arrives after the outage. The consumer
+   * has lost its lease meanwhile, and the client's listener runs just before or just after the client learns so.
    */
   #wasHeldUp({ host, topic, peer, at }: Event, acknowledgedAt: number): boolean {
     const isEnding = this.#select({ type: 'disconnected', host, topic }).some((each) => Math.abs(each.at - at) < 1e6)
-    const wasBetween = ({ separates, from, to }: Cut) =>
-      separates(host, peer) && from < acknowledgedAt && at < 2 * to - from + 1e6
+    const wasBetween = ({ separates, from, heldUntil }: Cut) =>
+      separates(host, peer) && from < acknowledgedAt && at < heldUntil + 1e6
     return isEnding && this.cuts.some(wasBetween)
   }
 
