@@ -48,9 +48,19 @@ public class JmsHost {
       print("accepted", id);
     });
     repeat(() -> {
-      output.send(moving.createTextMessage(((TextMessage) input.receive()).getText()));
+      var message = (TextMessage) input.receive();
+      try {
+        output.send(moving.createTextMessage(message.getText()));
+      } catch (JMSException error) {
+        // After a failover, every send fails until the transaction is rolled back.
+        moving.rollback();
+        throw error;
+      }
       moving.commit();
     });
+    var watching = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
+    var deadLetters = watching.createConsumer(watching.createQueue("ActiveMQ.DLQ"));
+    repeat(() -> print("dead", ((TextMessage) deadLetters.receive()).getText()));
     repeat(() -> {
       var message = (TextMessage) results.receive();
       print("received", message.getText());

@@ -32,6 +32,8 @@ class Lane {
   readonly acceptedOn = new Map<string, number>()
   /** With MQTT, every host must receive each message. A message in a queue goes to any one host. */
   readonly #received = new Map<string, Set<string>>()
+  /** Dead letters only help to explain a missing message. */
+  readonly #dead = new Set<string>()
   repeats = 0
 
   constructor(name: string) {
@@ -45,6 +47,7 @@ class Lane {
     if (type === 'accepted') this.acceptedOn.set(host, (this.acceptedOn.get(host) ?? 0) + 1)
     if (type === 'ready') this.ready.add(host)
     else if (type === 'accepted') this.accepted.set(id, Date.now())
+    else if (type === 'dead') this.#dead.add(id)
     else if (received.has(id)) this.repeats++
     else received.add(id)
   }
@@ -58,7 +61,10 @@ class Lane {
     return [...this.#received].flatMap(([receiver, ids]) =>
       [...this.accepted]
         .filter(([id]) => !ids.has(id))
-        .map(([id, at]) => `${this.name}: ${id}, accepted ${Date.now() - at} ms ago, has not reached ${receiver}`),
+        .map(([id, at]) => {
+          const fate = this.#dead.has(id) ? 'is a dead letter' : `has not reached ${receiver}`
+          return `${this.name}: ${id}, accepted ${Date.now() - at} ms ago, ${fate}`
+        }),
     )
   }
 }
