@@ -169,25 +169,51 @@ test(
 )
 
 // The seeds split the client's bytes at different places.
+function connectMqtt({ host, accept }, splits, fields, ...packets) {
+  const client = { bytes: '', isClosed: false }
+  const onData = (chunk) => {
+    client.bytes += chunk
+  }
+  const pipe = new Pipe({ onData, onClosed: () => Object.assign(client, { isClosed: true }) }, splits)
+  const send = (packet) => host.within(() => pipe.send(generate(packet)))
+  host.within(() => accept(pipe))
+  for (const packet of [{ cmd: 'connect', keepalive: 0, ...fields }, ...packets]) send(packet)
+  return Object.assign(client, { send, end: () => host.within(() => pipe.end()) })
+}
+
+test(
+  'a peer that has dismissed an MQTT client does not publish the QoS 2 message whose id it was still saving',
+  () =>
+    withGateways(
+      openMqtt,
+      async ({ world, brokers: [a, b, c], until }) => {
+        const subscribe = { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'news', qos: 0 }] }
+        const subscriber = connectMqtt(c, random, { clientId: 'screen' }, subscribe)
+        const session = { clientId: 'door', clean: false }
+        const first = connectMqtt(a, random, session)
+        await world.sleep(10_000)
+        cutOff(world, a.host)
+        const publish = { cmd: 'publish', topic: 'news', payload: 'opened', qos: 2, messageId: 1 }
+        first.send(publish)
+        await until(() => first.isClosed)
+        connectMqtt(b, random, session, publish)
+        await until(() => subscriber.bytes.includes('opened'))
+        cutOff(world)
+        await world.sleep(40_000)
+        assert.equal(subscriber.bytes.match(/opened/g), ['opened'])
+      },
+      { options: { production: true, mesh: 'secret' } },
+    ),
+  slow,
+)
+
 for (const seed of [2, 3, 5])
   test(
     `a CONNECT that waits on a paused peer takes no MQTT session over, and its message without an answer arrives (${seed})`,
     () =>
       withGateways(openMqtt, async ({ world, brokers }) => {
         const splits = new Rng(seed)
-        const connect = ({ host, accept }, ...packets) => {
-          const client = { bytes: '', isClosed: false }
-          const onData = (chunk) => {
-            client.bytes += chunk
-          }
-          const pipe = new Pipe({ onData, onClosed: () => Object.assign(client, { isClosed: true }) }, splits)
-          host.within(() => {
-            accept(pipe)
-            for (const packet of [{ cmd: 'connect', clientId: 'door', keepalive: 0 }, ...packets])
-              pipe.send(generate(packet))
-          })
-          return Object.assign(client, { end: () => host.within(() => pipe.end()) })
-        }
+        const connect = (broker, ...packets) => connectMqtt(broker, splits, { clientId: 'door' }, ...packets)
         const [a, b] = brokers
         connect(a).end()
         await world.sleep(5_000)

@@ -45,7 +45,10 @@ export class MqttClient {
     switch (packet.cmd) {
       case 'publish':
         if (!publisher.needsSaving(packet)) return publisher.onPublish(packet, bytes)
-        return publisher.saveIds([packet, ...following()]).then(() => publisher.onPublish(packet, bytes))
+        // A client that was sent away meanwhile may have repeated the packet on a peer that did not see the saved id.
+        return publisher
+          .saveIds([packet, ...following()])
+          .then(() => (this.link.hasFailed() ? undefined : publisher.onPublish(packet, bytes)))
       case 'pubrel':
         return publisher.onRelease(packet.messageId as number)
       case 'puback':

@@ -194,7 +194,7 @@ export class Connection implements Conversation {
     if (claimed === undefined && !isWanted()) claimed = await claim(`auto-${broker.randomId()}`, {})
     if (claimed === undefined) throw new MqttError('unavailable', 'the client id is in use')
     const mqtt = new MqttClient(
-      { ...claimed, client, writer: this.#writer, scope, clientId, fail: this.#fail },
+      { ...claimed, client, writer: this.#writer, scope, clientId, fail: this.#fail, hasFailed: () => this.#isFailed },
       clientLimitsOf(packet),
     )
     this.#mqtt = mqtt

@@ -14,6 +14,8 @@ export interface Link {
   readonly clientId: string
   /** Closes the connection, and tells an MQTT 5 client why. */
   fail(error: unknown): void
+  /** Whether the peer has ended the connection, and ignores its remaining packets. */
+  hasFailed(): boolean
 }
 
 const qos = z.literal([0, 1, 2])
