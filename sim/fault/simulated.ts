@@ -150,7 +150,8 @@ export class SimulatedPeers implements SimulatedTarget {
         const path = random.pick(paths)
         const isIndex = path.endsWith('.idx')
         const at = disk.flipBit(path, undefined, (from) => isIndex || atlas.permits(name, { path, from, to: from + 1 }))
-        // A peer rebuilds a damaged index, and replays its journal at its start, so neither may lose or report anything.
+        // A peer rebuilds a damaged index, and replays its journal at its start, so neither may lose or report
+        // anything.
         if (at === undefined || isIndex) return
         const isJournaled = watcher.isJournaled(path, at.position)
         if (isJournaled && !peer.running) return
