@@ -55,7 +55,13 @@ export class ReadBarrier {
   }
 
   async #round(): Promise<Round> {
+    return (await this.#ask()) ?? (await this.#ask()) ?? { isComplete: false, fetched: [] }
+  }
+
+  /** Resolves with undefined if batches were discarded meanwhile, because the friends must then offer them again. */
+  async #ask(): Promise<Round | undefined> {
     const { log } = this.#follower
+    const rewinds = this.#sync.rewindsOf(log)
     const isHeard = await this.#sync.settled(log.topic, limits.subjectAskMs, 'heard')
     const answered = this.#sync.answered(log.topic)
     const targets = [...this.#sync.targets(log.topic)]
@@ -68,8 +74,11 @@ export class ReadBarrier {
       await this.#sync.until(() => !this.#follower.isBlocked, limits.subjectAskMs)
       await this.#follower.caughtUp()
     }
+    if (this.#sync.rewindsOf(log) !== rewinds) return undefined
     const isComplete = isHeard && isOver() && log.isWhole && !this.#follower.isBlocked
-    return { isComplete, fetched: isOver() ? answered : [] }
+    // A friend that has gone since its answer has taken its offers with it.
+    const stayed = isFetched() ? answered : answered.filter((peer) => this.#sync.friends().includes(peer))
+    return { isComplete, fetched: isOver() ? stayed : [] }
   }
 }
 

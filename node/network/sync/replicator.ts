@@ -44,6 +44,7 @@ export class Replicator {
    * friends must be asked again.
    */
   readonly #rejected = new Set<TopicName>()
+  readonly #rewinds = new WeakMap<TopicLog, number>()
 
   constructor(options: ReplicatorOptions) {
     this.#options = options
@@ -100,6 +101,10 @@ export class Replicator {
     const targets = this.fetch.scheduler.targets(topic)
     for (const [feed, last] of this.#ingest.targets(topic)) targets.set(feed, Math.max(last, targets.get(feed) ?? 0))
     return targets
+  }
+
+  rewindsOf(log: TopicLog): number {
+    return this.#rewinds.get(log) ?? 0
   }
 
   /** Whether we have stored all batches that friends offer, apart from batches that they repeatedly fail to send. */
@@ -190,6 +195,7 @@ export class Replicator {
 
   #rewind(log: TopicLog, feed: FeedId, blame: PeerId | undefined): void {
     const held = log.feeds.get(feed)?.last ?? 0
+    this.#rewinds.set(log, this.rewindsOf(log) + 1)
     this.fetch.input({ type: 'rewound', topic: log.topic, feed, held, ...(blame && { blame }) })
     if (blame !== undefined) this.#rejected.add(log.topic)
   }

@@ -219,6 +219,11 @@ export class Sync {
     return this.#replicator.targets(topic)
   }
 
+  /** Counts how often received batches of the log were discarded. `targets` forgets the offers that they covered. */
+  rewindsOf(log: TopicLog): number {
+    return this.#replicator.rewindsOf(log)
+  }
+
   /**
    * Waits until every currently linked friend has reported what it holds of the topic. If `level` is `'level'`, also
    * waits until we have stored all offered batches, apart from batches that friends fail to send. Resolves with false
