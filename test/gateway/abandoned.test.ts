@@ -207,6 +207,38 @@ test(
   slow,
 )
 
+test(
+  'a claim that only a peer with a fast clock has stored does not replace the MQTT session that went on elsewhere',
+  () =>
+    withGateways(
+      openMqtt,
+      async ({ world, brokers: [a, b], until }) => {
+        const sessions = Array.from({ length: 40 }, (_, at) => ({ clientId: `door-${at}`, clean: false }))
+        connectMqtt(a, random, { clientId: 'first' }).end()
+        await world.sleep(10_000)
+        a.host.skewMs = 60_000
+        // Some of the claims have read the sessions when the cut begins, and have not been replicated yet.
+        const left = []
+        for (const session of sessions) {
+          left.push(connectMqtt(a, random, session))
+          await world.sleep(3)
+        }
+        cutOff(world, a.host)
+        for (const client of left) client.end()
+        const subscribe = { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'news', qos: 1 }] }
+        const clients = sessions.map((session) => connectMqtt(b, random, session, subscribe))
+        await world.sleep(20_000)
+        cutOff(world)
+        await world.sleep(20_000)
+        connectMqtt(b, random, { clientId: 'sender' }, { cmd: 'publish', topic: 'news', payload: 'opened', qos: 0 })
+        await until(() => clients.every(({ bytes, isClosed }) => isClosed || bytes.includes('opened')))
+        assert.is(clients.filter(({ isClosed }) => isClosed).length, 0)
+      },
+      { options: { production: true, mesh: 'secret' } },
+    ),
+  slow,
+)
+
 for (const seed of [2, 3, 5])
   test(
     `a CONNECT that waits on a paused peer takes no MQTT session over, and its message without an answer arrives (${seed})`,

@@ -102,8 +102,8 @@ export class SessionDuties {
 
   async #workOn(row: Row): Promise<void> {
     const { table, parts } = this.#sessions
-    const { key, claim, count, session } = row
-    const version = { claim, count: count + 1 }
+    const { key, claim, count, base, session } = row
+    const version = { claim, count: count + 1, base }
     // The same version with a later timestamp repairs a shadowed row, and cannot overrule a session's owner.
     if (row.isShadowed) {
       await table.write(key, row, session)

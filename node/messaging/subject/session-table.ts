@@ -77,6 +77,11 @@ export type StoredSession = z.infer<typeof storedSession>
 export interface Version {
   readonly claim: string
   readonly count: number
+  /**
+   * Set while the claim is tentative, to the claim that it found. Other peers may not know of it yet, so it wins only
+   * against that claim, and not against one that another peer has made since, whatever the clocks say.
+   */
+  readonly base?: string | undefined
 }
 
 export interface Row extends Version, RecordPlace {
@@ -92,6 +97,9 @@ export interface Row extends Version, RecordPlace {
   /** The latest timestamp of any version. */
   latest: number
 }
+
+/** The `base` of a tentative claim that found no record. */
+export const noClaim = '0'
 
 const versionHeader = 'grapevine-version'
 
@@ -120,19 +128,20 @@ export class SessionTable {
   /** Returns a claim that is later than all claims on the key that this peer knows. */
   nextClaim(key: string): string {
     const { clock, random } = this.#parts
-    const epoch = Math.max(Math.floor(clock.now()), Number.parseInt(this.get(key)?.claim ?? '0', 10) + 1)
+    const epoch = Math.max(Math.floor(clock.now()), Number.parseInt(this.get(key)?.claim ?? noClaim, 10) + 1)
     return `${String(epoch).padStart(15, '0')}-${Buffer.from(random.bytes(4)).toString('hex')}`
   }
 
   /** Stores a session, or deletes it. Resolves when the record is confirmed. */
-  async write(key: string, { claim, count }: Version, session: StoredSession | undefined): Promise<void> {
+  async write(key: string, version: Version, session: StoredSession | undefined): Promise<void> {
     const { topics, hybrid } = this.#parts
     const known = this.get(key)
     // Records of different peers with the same timestamp have no meaningful order, so be later than the known record.
     if (known !== undefined && (known.isShadowed || known.author !== this.#parts.me))
       hybrid.observe({ time: known.latest + 1, tick: 0 })
     const value = Buffer.from(session === undefined ? '' : JSON.stringify(session))
-    const record = { key, value, headers: { [versionHeader]: `${claim}.${count}` } }
+    const text = [version.claim, version.count, version.base].filter((part) => part !== undefined).join('.')
+    const record = { key, value, headers: { [versionHeader]: text } }
     await topics.append(this.follower.log.topic, record, { confirm: 'auto', timeoutMs: limits.confirmTimeoutMs })
   }
 
@@ -140,7 +149,7 @@ export class SessionTable {
     const { records } = slice
     for (let at = slice.from; at < slice.to; at++) {
       const key = records.key(at)
-      const [claim = '', count] = records.headers(at, versionHeader)[versionHeader]?.split('.') ?? []
+      const [claim = '', count, base] = records.headers(at, versionHeader)[versionHeader]?.split('.') ?? []
       const text = Buffer.from(records.value(at)).toString()
       const session = text === '' ? undefined : parseValue(storedSession, text)
       if (key === undefined || !/^\d{15}-/.test(claim) || (text !== '' && session === undefined)) continue
@@ -151,6 +160,7 @@ export class SessionTable {
         key,
         claim,
         count: Number(count),
+        base,
         author,
         session,
         time,
@@ -187,7 +197,12 @@ export class SessionTable {
 }
 
 export function compare(one: Version, other: Version): number {
-  return one.claim === other.claim ? one.count - other.count : one.claim > other.claim ? 1 : -1
+  const [rank, otherRank] = [rankOf(one), rankOf(other)]
+  return rank === otherRank ? one.count - other.count : rank > otherRank ? 1 : -1
+}
+
+function rankOf({ claim, base }: Version): string {
+  return base === undefined ? claim : `${base}/${claim}`
 }
 
 /** Returns the time at which an offline session expires. */

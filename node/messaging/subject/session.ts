@@ -9,7 +9,7 @@ import { awaitedElsewhere, sendErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { dedupIdOf } from './seen.ts'
 import type { SessionReading } from './session-reading.ts'
-import { compare, type Row, type StoredSession, type Will } from './session-table.ts'
+import { compare, noClaim, type Row, type StoredSession, type Version, type Will } from './session-table.ts'
 import type { Sessions } from './sessions.ts'
 
 export interface SessionOptions {
@@ -48,6 +48,8 @@ export class Session {
   reading: SessionReading | undefined
   /** Returns the gateway's data, which is saved with the session. */
   describe: (() => unknown) | undefined
+  /** True until the claim is stored and has met no rival. Writes name their `base` meanwhile. */
+  isTentative: boolean
   readonly claim: string
   readonly key: string
   readonly #namespace: string
@@ -57,7 +59,8 @@ export class Session {
   readonly #onLost: SessionOptions['onLost']
   readonly #onDrain: SessionOptions['onDrain']
   #queues: readonly string[]
-  #count = 0
+  /** The version of the latest write. */
+  #version: Version
   #published = 0
   #writing: Promise<unknown> | undefined
   /** The queued write, which has not started yet. */
@@ -83,6 +86,10 @@ export class Session {
     this.expiresMs = options.expiresMs ?? 0
     this.will = options.will
     this.#queues = resumed?.queues ?? []
+    this.isTentative = sessions.parts.view.isStrict && this.expiresMs > 0
+    const found = sessions.table.get(id.key)
+    const base = this.isTentative ? (found?.base ?? found?.claim ?? noClaim) : undefined
+    this.#version = { claim: this.claim, count: 0, base }
   }
 
   /** Defined once the session has begun to end. Resolves when its last state is saved, and never rejects. */
@@ -141,7 +148,7 @@ export class Session {
     return this.#end(async (stored) => {
       const { owner: _, ...rest } = stored
       const offline = { ...rest, endedAt: this.#sessions.parts.clock.now() }
-      await this.#sessions.settle(this.key, { claim: this.claim, count: this.#count + countStep }, offline)
+      await this.#sessions.settle(this.key, this.#nextVersion(), offline)
     })
   }
 
@@ -159,14 +166,14 @@ export class Session {
 
   /** Handles a new record of this session. */
   onRow(row: Row): void {
-    if (this.#ending !== undefined || compare(row, { claim: this.claim, count: this.#count }) <= 0) return
+    if (this.#ending !== undefined || compare(row, this.#version) <= 0) return
     if (row.claim !== this.claim) {
       this.#end(() => Promise.resolve()).catch(this.#reporting)
       this.#onLost('taken')
       return
     }
     // Another peer took this peer for dead, as happens in a network partition.
-    this.#count = row.count
+    this.#version = { ...this.#version, count: row.count }
     if (this.will === undefined || (row.session?.will !== undefined && !row.session.isWillSent)) {
       this.save().catch(this.#reporting)
       return
@@ -188,13 +195,18 @@ export class Session {
     return this.#ending
   }
 
+  #nextVersion(): Version {
+    const { claim, count, base } = this.#version
+    return { claim, count: count + countStep, base: this.isTentative ? base : undefined }
+  }
+
   get #reporting(): (error: unknown) => undefined {
     return this.#sessions.parts.clock.tasks.reporting('save a session', sendErrors)
   }
 
   #write(stored: StoredSession): Promise<void> {
-    this.#count += countStep
-    return this.#sessions.table.write(this.key, { claim: this.claim, count: this.#count }, stored)
+    this.#version = this.#nextVersion()
+    return this.#sessions.table.write(this.key, this.#version, stored)
   }
 
   #stored(): StoredSession {

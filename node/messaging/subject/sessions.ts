@@ -13,7 +13,15 @@ import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { SessionDuties } from './duties.ts'
 import type { SubjectParts } from './parts.ts'
 import { Session, type SessionOptions } from './session.ts'
-import { expiryOf, type Row, SessionTable, type StoredSession, type Version, willTimeOf } from './session-table.ts'
+import {
+  compare,
+  expiryOf,
+  type Row,
+  SessionTable,
+  type StoredSession,
+  type Version,
+  willTimeOf,
+} from './session-table.ts'
 
 const ownerRequest = z.object({ space: z.string(), key: z.string(), claim: z.string(), takesOver: z.boolean() })
 export type OwnerRequest = z.infer<typeof ownerRequest>
@@ -89,7 +97,8 @@ export class Sessions {
     const now = this.parts.clock.now()
     const [isDue, isOver] = [willTimeOf(session) <= now, expiryOf(session) <= now]
     const isInformed = !isDue || (await this.table.barrier.pass()) || now - willTimeOf(session) > limits.willDoubtMs
-    if ((this.table.get(key)?.claim ?? '') > version.claim) return
+    const row = this.table.get(key)
+    if (row !== undefined && row.claim !== version.claim && compare(row, version) > 0) return
     // The client may be connected beyond a partition, and a retained will would replace its newer value for good.
     if (isDue && session.will?.subject.retain && (!isInformed || this.isCutOff())) {
       if (session.isWillSent) return
@@ -152,8 +161,7 @@ export class Sessions {
       ? undefined
       : await this.parts.race.enter(`session/${this.#spaceId}/${key}`, () => false)
     try {
-      await this.table.barrier.require((friends) => this.#hasAskedEnough(friends))
-      this.table.barrier.requireReadable()
+      await this.#read()
       const stored = this.table.get(key)?.session
       if (stored !== undefined) options.check?.(stored)
       const isUnwanted = () => options.isWanted?.() === false
@@ -163,6 +171,11 @@ export class Sessions {
     } finally {
       leave?.()
     }
+  }
+
+  async #read(): Promise<void> {
+    await this.table.barrier.require((friends) => this.#hasAskedEnough(friends))
+    this.table.barrier.requireReadable()
   }
 
   /** A saved session is on two disks. With `production`, a claim must read two disks, or it could undo a change. */
@@ -207,6 +220,9 @@ export class Sessions {
     this.owned.set(key, session)
     try {
       await session.save()
+      // Of two claims that read again after their writes, one sees the other. The loser ends.
+      if (session.isTentative) await this.#read()
+      session.isTentative = false
       if (!isResumed) await this.deleteUnused(previous?.queues)
     } catch (error) {
       session.will = undefined
