@@ -45,6 +45,8 @@ export class SimDisk implements Disk {
   }
   /** Called when a process has synced or removed a file. */
   onSettled: ((path: string) => void) | undefined
+  writes = 0
+  syncs = 0
   /** Incremented by a crash, so that pending operations never complete. */
   #generation = 0
 
@@ -202,6 +204,7 @@ export class SimDisk implements Disk {
       write: async (pieces, position, { isSynced = true } = {}) => {
         // The caller may reuse its buffers, so copy them now.
         const bytes = Buffer.concat(pieces)
+        if (bytes.length > 0) this.writes++
         await takes('operation')
         // On a full disk, appending fails even within the preallocated zeros.
         const grown = Math.max(0, position + bytes.length - (grows ? end : content.size))
@@ -243,6 +246,7 @@ export class SimDisk implements Disk {
 
   /** Waits for the duration of a disk operation. Never resolves if the process crashes first. */
   #takes(what: 'operation' | 'sync', generation = this.#generation): Promise<void> {
+    if (what === 'sync') this.syncs++
     const ms = (what === 'sync' ? this.timing.syncMs : this.timing.operationMs) * (0.5 + this.#random.float())
     return new Promise((resolve) => {
       this.#time.set(() => {

@@ -169,7 +169,7 @@ class LinkKeeper implements Links {
   }
 }
 
-class StreamLink implements Link {
+export class StreamLink implements Link {
   readonly peer: PeerId
   readonly #stream: Stream
   readonly #clock: Clock
