@@ -375,8 +375,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   }
 
   beginTicking(): void {
-    if (!this.isClosed)
-      this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.remotes?.gather(() => this.#tick()))
+    if (!this.isClosed) this.#ticking ??= this.#options.clock.every(limits.logTickMs, () => this.#tick())
   }
 
   #tick(): void {

@@ -1,7 +1,6 @@
 /**
  * Joins the frames that a connection sends in one turn of the event loop. Every write to a connection costs an
- * encryption and a system call on both sides, however small the frame is. The first frames of a turn are sent
- * immediately, so a quiet connection has no extra latency.
+ * encryption and a system call on both sides, however small the frame is. Links join their own frames first.
  */
 import { Uint8ArrayList } from 'uint8arraylist'
 import { limits } from '../../base/limits.ts'
@@ -13,19 +12,34 @@ export interface FrameSender {
   send(frames: Uint8Array | Uint8ArrayList): boolean
 }
 
-const immediateFrames = 3
+type TurnClock = Pick<Clock, 'after' | 'tasks'>
 
-export function joinFrames(muxer: FrameSender, clock: Pick<Clock, 'after'>): void {
+/** The clocks of one peer share their `tasks`. */
+const turnEnds = new WeakMap<Clock['tasks'], (() => void)[]>()
+
+/** Calls `flush`, which must not throw, when this turn ends. A flush that it adds in turn runs in the same turn. */
+export function atEndOfTurn(clock: TurnClock, flush: () => void): void {
+  if (turnEnds.get(clock.tasks)?.push(flush) !== undefined) return
+  const flushes = [flush]
+  turnEnds.set(clock.tasks, flushes)
+  clock.after(0, () => {
+    try {
+      for (const each of flushes) each()
+    } finally {
+      turnEnds.delete(clock.tasks)
+    }
+  })
+}
+
+export function joinFrames(muxer: FrameSender, clock: TurnClock): void {
   const send = muxer.send.bind(muxer)
   let waiting = new Uint8ArrayList()
-  let framesInTurn = 0
   const flush = () => {
     const frames = waiting
     waiting = new Uint8ArrayList()
     return send(frames)
   }
   const endTurn = () => {
-    framesInTurn = 0
     try {
       if (waiting.length > 0) flush()
     } catch {
@@ -33,10 +47,10 @@ export function joinFrames(muxer: FrameSender, clock: Pick<Clock, 'after'>): voi
     }
   }
   muxer.send = (frames) => {
-    const isClosing = muxer.status !== 'open'
-    if (framesInTurn++ === 0) clock.after(0, endTurn)
-    if (waiting.length === 0 && (framesInTurn <= immediateFrames || isClosing)) return send(frames)
+    const isFirst = waiting.length === 0
     waiting.append(frames)
-    return isClosing || waiting.length >= limits.joinedBytesMax ? flush() : true
+    if (muxer.status !== 'open' || waiting.length >= limits.joinedBytesMax) return flush()
+    if (isFirst) atEndOfTurn(clock, endTurn)
+    return true
   }
 }

@@ -11,6 +11,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
 import { readWithBackpressure } from './backpressure.ts'
+import { atEndOfTurn } from './frame-joining.ts'
 import type { Host } from './host.ts'
 
 export type FrameBytes = Uint8Array | Uint8ArrayList
@@ -175,6 +176,8 @@ export class StreamLink implements Link {
   readonly #clock: Clock
   readonly #handler: LinkHandler
   readonly #onEnd: (link: StreamLink) => void
+  /** The frames of this turn of the event loop. */
+  #waiting = new Uint8ArrayList()
   #ending: Timer | undefined
   #state: 'new' | 'open' | 'closing' | 'closed' = 'new'
 
@@ -191,7 +194,7 @@ export class StreamLink implements Link {
   }
 
   get hasRoom(): boolean {
-    return this.#stream.writeBufferLength < limits.linkBufferBytesMax
+    return this.#stream.writeBufferLength + this.#waiting.length < limits.linkBufferBytesMax
   }
 
   start(): void {
@@ -231,22 +234,29 @@ export class StreamLink implements Link {
 
   sendMany(frames: readonly FrameBytes[]): boolean {
     if (this.#state !== 'open') return false
-    const list = new Uint8ArrayList()
-    for (const frame of frames) list.append(lp.encode.single(frame))
+    const isFirst = this.#waiting.length === 0
+    for (const frame of frames) this.#waiting.append(lp.encode.single(frame))
+    if (this.#waiting.length >= limits.joinedBytesMax) this.#flush()
+    else if (isFirst) atEndOfTurn(this.#clock, this.#flush)
+    return this.open && this.hasRoom
+  }
+
+  readonly #flush = (): void => {
+    const frames = this.#waiting
+    if (frames.length === 0) return
+    this.#waiting = new Uint8ArrayList()
+    if (this.#state !== 'open') return
     try {
-      this.#stream.send(list)
+      // Each layer below handles one buffer much faster than many small ones.
+      this.#stream.send(frames.length < limits.joinedBytesMax ? frames.subarray() : frames)
     } catch (error) {
       this.end(error instanceof Error ? error.message : String(error))
-      return false
     }
-    if (this.#stream.writeBufferLength > limits.linkBufferBytesMax * 10) {
-      this.end('does not read what it is sent')
-      return false
-    }
-    return this.hasRoom
+    if (this.#stream.writeBufferLength > limits.linkBufferBytesMax * 10) this.end('does not read what it is sent')
   }
 
   async writable(bytes: number = limits.linkBufferBytesMax): Promise<void> {
+    if (this.#stream.writeBufferLength + this.#waiting.length >= bytes) this.#flush()
     while (this.#state === 'open' && this.#stream.writeBufferLength >= bytes) await this.#drained()
   }
 
@@ -267,6 +277,7 @@ export class StreamLink implements Link {
   }
 
   async finish(reason: string): Promise<void> {
+    this.#flush()
     if (this.#state !== 'open') return
     this.#state = 'closing'
     // However an orderly close fails, `end` aborts the stream.

@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { joinFrames } from '../../../node/network/host/frame-joining.ts'
+import { atEndOfTurn, joinFrames } from '../../../node/network/host/frame-joining.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -15,28 +15,36 @@ function connection() {
   return { clock, writes, muxer, send }
 }
 
-test('the first frames of a turn are sent at once, and the others together at its end', () => {
+test('the frames of a turn are sent together at its end', () => {
   const { clock, writes, send } = connection()
-  send(...'abcdef')
-  assert.equal(writes, ['a', 'b', 'c'])
+  send(...'abc')
+  assert.equal(writes, [])
   clock.pass(0)
-  send('g')
-  assert.equal(writes, ['a', 'b', 'c', 'def', 'g'])
+  send('d')
+  clock.pass(0)
+  assert.equal(writes, ['abc', 'd'])
+})
+
+test('frames that links send at the end of a turn share the write of that turn', () => {
+  const { clock, writes, send } = connection()
+  for (const text of 'ab') atEndOfTurn(clock, () => send(text))
+  clock.pass(0)
+  assert.equal(writes, ['ab'])
 })
 
 test('a large frame does not wait, and does not overtake waiting frames', () => {
   const { writes, send } = connection()
   const large = 'x'.repeat(limits.joinedBytesMax)
-  send(...'abcd', large)
-  assert.equal(writes, ['a', 'b', 'c', `d${large}`])
+  send(...'ab', large)
+  assert.equal(writes, [`ab${large}`])
 })
 
 test('a closing connection sends its waiting frames with its last frame', () => {
   const { writes, muxer, send } = connection()
-  send(...'abcd')
+  send(...'ab')
   muxer.status = 'closing'
-  send('e', 'f')
-  assert.equal(writes, ['a', 'b', 'c', 'de', 'f'])
+  send('c', 'd')
+  assert.equal(writes, ['abc', 'd'])
 })
 
 test.run()

@@ -94,7 +94,7 @@ test('the small frames of one turn share a write', async ({ use }) => {
   const writes = spy(use, connection, 'send')
   for (let i = 0; i < 20; i++) await muxer.createStream()
   clock.pass(0)
-  assert.is(writes.callCount(), 4)
+  assert.is(writes.callCount(), 1)
 })
 
 test('small frames are not answered with a window update each', async ({ use }) => {

@@ -115,9 +115,7 @@ export class Creation {
 
   /** Asks the voters of new partitions to open their replicas, which they can do once they know the log. */
   #requestCopies(topics: readonly TopicName[]): void {
-    this.#logs.remotes?.gather(() => {
-      for (const topic of topics) this.#logs.partition(topic)?.requestCopies()
-    })
+    for (const topic of topics) this.#logs.partition(topic)?.requestCopies()
   }
 
   /** Waits for the full set of voters, so that the first appends are already replicated. */

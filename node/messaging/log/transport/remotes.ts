@@ -53,7 +53,6 @@ export class Remotes {
   readonly #remotes = new Map<PeerId, Remote>()
   readonly #links: Links
   #heartbeatAt = 0
-  #gathered: Map<Link, Uint8Array[]> | undefined
 
   constructor(options: RemotesOptions) {
     this.#options = options
@@ -93,21 +92,8 @@ export class Remotes {
     const frame = encodeLogFrame({ type: 'message', partition, message })
     const isLargeCall = (message.type === 'call' || message.type === 'called') && frame.length > limits.chunkBytes
     if (queuedTypes.has(message.type) || isLargeCall) remote.outbox.send(frame)
-    else if (this.#gathered === undefined) remote.link.send(frame)
-    else if (this.#gathered.get(remote.link)?.push(frame) === undefined) this.#gathered.set(remote.link, [frame])
+    else remote.link.send(frame)
     return true
-  }
-
-  /** Calls `act`, and sends the small messages of that call with one write per peer. */
-  gather(act: () => void): void {
-    const gathered = new Map<Link, Uint8Array[]>()
-    this.#gathered = gathered
-    try {
-      act()
-    } finally {
-      this.#gathered = undefined
-      for (const [link, frames] of gathered) link.sendMany(frames)
-    }
   }
 
   /** Whether a large message, such as an append, is still being transmitted to the peer. */
