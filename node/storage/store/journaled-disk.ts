@@ -38,9 +38,12 @@ class JournaledFile implements DiskFile, UnsyncedSegment {
   readonly #file: DiskFile
   readonly #path: string
   readonly #shared: Shared
-  /** False after an unsynced write: later synced writes must cover that write, and the journal has no copy of it. */
-  #mayJournal: boolean
-  /** The end of the previous write. Undefined while the file's length may be unsynced. */
+  readonly #isSegment: boolean
+  /** The unsynced appends that end at `#end`. The next sync can put them into the journal too. */
+  #unsynced: Uint8Array[] = []
+  /** The running syncs that have taken such appends. A later journal entry would not cover those. */
+  #covering = 0
+  /** The end of the previous write. Undefined while the file may have unsynced changes beyond `#unsynced`. */
   #end: number | undefined
   /** The running operations. Only a file that has used the journal tracks them. */
   #running: Set<Promise<void>> | undefined
@@ -51,7 +54,7 @@ class JournaledFile implements DiskFile, UnsyncedSegment {
     this.#file = file
     this.#path = path
     this.#shared = shared
-    this.#mayJournal = isSegment
+    this.#isSegment = isSegment
   }
 
   size(): Promise<number> {
@@ -64,21 +67,42 @@ class JournaledFile implements DiskFile, UnsyncedSegment {
 
   async write(pieces: readonly Uint8Array[], position: number, options?: WriteOptions): Promise<void> {
     const shared = this.#shared
-    const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0)
+    const bytes = bytesOf(pieces)
     const checkpoint = bytes > 0 ? shared.journal.beforeChange(this.#path, position) : undefined
     if (checkpoint !== undefined) await checkpoint
-    if (options?.isSynced === false || shared.isShortOfFiles) this.#mayJournal = false
+    const behind = bytesOf(this.#unsynced)
     const isSmallAppend =
-      this.#mayJournal && position === this.#end && bytes > 0 && bytes <= limits.journalEntryBytesMax
+      this.#isSegment &&
+      !shared.isShortOfFiles &&
+      position === this.#end &&
+      behind + bytes <= limits.journalEntryBytesMax
+    if (options?.isSynced === false) return this.#writeUnsynced(pieces, position, isSmallAppend)
+    const mayJournal = isSmallAppend && behind + bytes > 0 && this.#covering === 0
     const isCrowded = shared.appends >= limits.directSyncsMax || shared.journal.isPopular
-    if (isSmallAppend) shared.appends++
+    const earlier = this.#unsynced.splice(0)
+    if (mayJournal) shared.appends++
+    if (behind > 0) this.#covering++
     try {
-      if (isSmallAppend && isCrowded && shared.journal.isUsable) await this.#append(Buffer.concat(pieces), position)
+      if (mayJournal && isCrowded && shared.journal.isUsable)
+        await this.#append(Buffer.concat([...earlier, ...pieces]), position - behind, behind)
       else await this.#watch(this.#file.write(pieces, position, options))
-      this.#end = position + bytes
+      if (bytes > 0) this.#end = position + bytes
+    } catch (error) {
+      this.#end = undefined
+      throw error
     } finally {
-      if (isSmallAppend) shared.appends--
+      if (mayJournal) shared.appends--
+      if (behind > 0) this.#covering--
     }
+  }
+
+  async #writeUnsynced(pieces: readonly Uint8Array[], position: number, isSmallAppend: boolean): Promise<void> {
+    const copy = isSmallAppend ? Buffer.concat(pieces) : undefined
+    if (copy === undefined) this.#end = undefined
+    await this.#watch(this.#file.write(copy === undefined ? pieces : [copy], position, { isSynced: false }))
+    if (copy === undefined || this.#end !== position) return
+    this.#unsynced.push(copy)
+    this.#end = position + copy.length
   }
 
   async truncate(size: number): Promise<void> {
@@ -106,16 +130,18 @@ class JournaledFile implements DiskFile, UnsyncedSegment {
     return (await this.#watch(this.#file.write([], 0)).then(() => true, expecting(isSystemError))) ?? false
   }
 
-  async #append(data: Uint8Array, position: number): Promise<void> {
+  /** The file already has the first `written` bytes of the data. */
+  async #append(data: Uint8Array, position: number, written: number): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
     this.#running ??= new Set()
+    const rest = [data.subarray(written)]
     try {
-      await this.#file.write([data], position, journaled)
+      if (written < data.length) await this.#file.write(rest, position + written, journaled)
     } catch (error) {
       if (!isExpected(error, ['EMFILE', 'ENFILE'])) throw error
       this.#shared.isShortOfFiles = true
       this.#shared.closeFiles()
-      return this.#watch(this.#file.write([data], position))
+      return this.#watch(this.#file.write(rest, position + written))
     }
     if (await this.#shared.journal.add({ path: this.#path, position, data, segment: this })) return
     await this.#watch(this.#file.write([], 0))
@@ -136,4 +162,8 @@ class JournaledFile implements DiskFile, UnsyncedSegment {
     await Promise.all(running)
     if (this.#failure !== undefined) throw this.#failure
   }
+}
+
+function bytesOf(pieces: readonly Uint8Array[]): number {
+  return pieces.reduce((sum, piece) => sum + piece.length, 0)
 }

@@ -20,8 +20,8 @@ import { isDiskFull } from './log-tail.ts'
 
 export const syncMarksPath = 'state/synced'
 const slotBytes = 32
-/** The whole file is written if the changed marks outnumber both `singlyMax` and the file's pages. */
-const [singlyMax, slotsPerPage] = [16, 128]
+/** The whole file is written if the changed marks outnumber its pages. */
+const slotsPerPage = 128
 const keyAt = 8
 const offsetAt = 24
 
@@ -134,7 +134,7 @@ export class SyncMarks {
   /** Makes one write at a time, because a disk may complete concurrent writes in any order. */
   async #write(): Promise<void> {
     for (const topic of this.#changed) {
-      const isDense = this.#changed.size > Math.max(singlyMax, this.#slots / slotsPerPage)
+      const isDense = this.#changed.size > this.#slots / slotsPerPage
       const slots = (isDense ? [...this.#changed] : [topic]).map((each) => this.#encode(each))
       const [first, count] = isDense ? [0, this.#slots] : [slots[0] as number, 1]
       const bytes = this.#content.subarray(first * slotBytes, (first + count) * slotBytes)

@@ -92,14 +92,19 @@ class Machine {
     this.disk.crash(how)
   }
 
-  async append(topic, bytes = 100) {
+  async append(topic, bytes = 100, unsynced = 0) {
     if (!this.feeds.has(topic)) {
       this.nonces.set(topic, (this.nonces.get(topic) ?? 0) + 1)
       this.feeds.set(topic, feed(this.nonces.get(topic), topic))
     }
-    const batch = this.feeds.get(topic).holding(this.random.bytes(bytes).map((byte) => byte | 1))
-    await (await this.store.open(topic)).append([batch])
-    this.confirmed.get(topic).push(batch.head)
+    const next = () => this.feeds.get(topic).holding(this.random.bytes(bytes).map((byte) => byte | 1))
+    const batches = Array.from({ length: Math.max(1, unsynced) }, next)
+    const log = await this.store.open(topic)
+    // Unsynced appends are confirmed by a sync, or by a later append that is synced.
+    const isLastSynced = unsynced === 0 || (unsynced > 1 && bytes % 2 === 1)
+    for (const batch of batches) await log.append([batch], { isSynced: isLastSynced && batch === batches.at(-1) })
+    if (!isLastSynced) await log.sync()
+    this.confirmed.get(topic).push(batches.map(({ head }) => head))
   }
 
   async rounds(count) {
@@ -112,12 +117,12 @@ class Machine {
     await this.store.remove(topic)
   }
 
-  /** Returns the topic of each confirmed batch that cannot be read. */
+  /** Returns the topic of each confirmed append of which a batch cannot be read. */
   async lost() {
-    const lostIn = async ([topic, heads]) => {
+    const lostIn = async ([topic, appends]) => {
       const log = await this.store.open(topic)
-      const batches = await Promise.all(heads.map(({ feed, fields }) => log.read(feed, fields.seq)))
-      return batches.filter((batch) => batch === undefined).map(() => topic)
+      const read = (heads) => Promise.all(heads.map(({ feed, fields }) => log.read(feed, fields.seq)))
+      return (await Promise.all(appends.map(read))).filter((batches) => batches.includes(undefined)).map(() => topic)
     }
     return (await this.run(Promise.all(Array.from(this.confirmed, lostIn)))).flat()
   }
@@ -150,6 +155,16 @@ test('many logs share their syncs, and lose nothing in a power cut', async () =>
   await machine.survivesPowerCut()
   assert.equal(machine.store.found, [])
 })
+
+for (const bytes of [100, 101])
+  test(`unsynced appends share the journal's sync too (${bytes} bytes)`, async () => {
+    const machine = await busy()
+    machine.syncs = 0
+    for (const _ of [1, 2, 3]) await machine.run(Promise.all(topics.map((topic) => machine.append(topic, bytes, 3))))
+    assert.ok(machine.syncs <= 3 * 3, `${machine.syncs} syncs`)
+    await machine.survivesPowerCut()
+    assert.equal(machine.store.found, [])
+  })
 
 test('a checkpoint syncs the segments, and removes the journal', async () => {
   const machine = await busy()
@@ -272,7 +287,7 @@ for (let seed = first; seed <= last; seed++)
     const keepWriting = async (topic) => {
       for (;;) {
         if (random.chance(0.005)) await machine.remove(topic)
-        await machine.append(topic, random.int(1, 2_000))
+        await machine.append(topic, random.int(1, 2_000), random.pick([0, 0, 0, 1, 2]))
       }
     }
     for (let life = 1; life <= 3; life++) {
