@@ -3,6 +3,7 @@ import type { Extent } from '../saved-results.ts'
 import type { SystemName } from '../systems/all.ts'
 import { amqpComparison, amqpWorkload } from './amqp.ts'
 import { catchUpComparison, catchUpWorkload } from './catch-up.ts'
+import { everydayComparisons } from './everyday.ts'
 import { fanOutComparison, fanOutWorkloads, watchedComparison, watchedWorkload } from './fan-out.ts'
 import { groupComparison, groupWorkload } from './group.ts'
 import { jmsComparison } from './jms.ts'
@@ -43,6 +44,7 @@ export function comparisonsOf(extent: Extent): Comparison<string>[] {
 
 function all(hops: LatencyWorkload): Comparison<string>[] {
   return [
+    ...everydayComparisons(),
     ...fanOutWorkloads.map(fanOutComparison),
     ...publishWorkloads.map(publishComparison),
     logComparison(logWorkload),

@@ -40,7 +40,11 @@ export function partitionsComparison(): Comparison<string> {
   })
 }
 
-function kafkaSystems(count: number): { client: string; missing: string | undefined; systems: Record<string, Served> } {
+export function kafkaSystems(count: number): {
+  client: string
+  missing: string | undefined
+  systems: Record<string, Served>
+} {
   const settings = [
     `offsets.topic.replication.factor=${count}`,
     `min.insync.replicas=${Math.floor(count / 2) + 1}`,

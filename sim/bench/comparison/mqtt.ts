@@ -23,7 +23,7 @@ const workloads: Workload[] = [
 const nameOf = ({ publishers, inFlight }: Workload) => `${publishers} × ${inFlight} in flight`
 
 const program = programOf('mosquitto')
-const mosquitto: Served = {
+export const mosquitto: Served = {
   durability: 'only in memory',
   needs: 'mosquitto',
   version: () => program && versionIn(program, ['-h']),

@@ -15,7 +15,7 @@ const waitSeconds = 5
  */
 export const ways = ['kept', 'anew', 'sdk'] as const
 
-interface Received {
+export interface Received {
   Messages?: { Body: string; ReceiptHandle: string }[]
 }
 
@@ -32,7 +32,7 @@ export async function createQueue(place: string): Promise<string> {
 }
 
 /** Sends SQS requests over a pool of reused connections, as the SDKs do. */
-class Requests {
+export class Requests {
   readonly #place: URL
   readonly #idle: HttpLine[] = []
 
