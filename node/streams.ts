@@ -1,10 +1,11 @@
 /**
  * The entry point through which the simulator uses the gateways. It exports servers that run without a TCP port, and
- * the codecs for the simulator's own clients and for its inspection of disks.
+ * the codecs for the simulator's own clients and for its inspection of disks, and the parts whose calls it counts.
  */
 
 export { blockHeaderOf, encodeBlock, recordsOfBlock } from './base/wire/block.ts'
 export { encodeEntry, messagesOf } from './base/wire/pulsar-entry.ts'
+export { sodium } from './base/wire/sodium.ts'
 export type { MeshUsers } from './broker/users.ts'
 export { ByteReader, ByteWriter } from './gateway/amqp091/bytes.ts'
 export { type Method, readMethod, readProperties, writeMethod, writeProperties } from './gateway/amqp091/codec.ts'
@@ -29,6 +30,8 @@ export { openSqs } from './gateway/sqs/server.ts'
 export { commitOf } from './messaging/commit/format.ts'
 export { decodeNotes } from './messaging/log/state/batch-notes.ts'
 export { openBatch } from './messaging/topic/message.ts'
+export { StreamLink } from './network/host/link.ts'
+export { FeedWriter } from './storage/feed/writer.ts'
 export * as frames from './storage/store/frame.ts'
 export { decodeEntries } from './storage/store/journal-file.ts'
 export { markPath } from './storage/store/state/mark.ts'

@@ -2,10 +2,7 @@
  * Counts the work for one message under everyday load: each service has its own queue, its sender awaits each
  * confirmation, and its worker is on the next peer. `node sim/cost.ts` prints the counts, which no machine changes.
  */
-import { sodium } from '../node/base/wire/sodium.ts'
-import { StreamLink } from '../node/network/host/link.ts'
-import { FeedWriter } from '../node/storage/feed/writer.ts'
-import { openAmqp } from '../node/streams.ts'
+import { FeedWriter, openAmqp, StreamLink, sodium } from '../node/streams.ts'
 import { AmqpClient } from './workload/gateway/amqp-client.ts'
 import type { SimPeer } from './world/peer.ts'
 import { World } from './world/world.ts'

@@ -106,3 +106,15 @@ export function singleFlight<A extends unknown[], T>(act: (...args: A) => Promis
     return running
   }
 }
+
+const hurries = new WeakMap<Promise<unknown>, () => unknown>()
+
+/** Marks work that is put off until `hurry` is called with this promise, or until its own time has come. */
+export function lingering<T>(work: Promise<T>, onHurry: () => unknown): Promise<T> {
+  hurries.set(work, onHurry)
+  return work
+}
+
+export function hurry(work: Promise<unknown>): void {
+  hurries.get(work)?.()
+}

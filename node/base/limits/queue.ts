@@ -73,6 +73,13 @@ export const queueLimits = {
   queueLevelMax: 255,
   /** The time that a message for immediate delivery has to reach a consumer of a durable queue (guess). */
   queueImmediateMs: 1 * second,
+  /**
+   * How long an acknowledgement that no client awaits may wait for its queue's next write. A crash in that time can
+   * cause a redelivery.
+   */
+  queueLingerMs: 200,
+  /** Like `logTellMs`, for a queue. Its consumers read from the leader, so followers need the commit index late. */
+  queueTellMs: 5 * second,
   /** How often a peer checks for queues in which it is responsible for expiring messages. */
   queueDutiesMs: 500,
   /** How long a peer waits for other peers to report their consumer counts. Later responses are ignored. */

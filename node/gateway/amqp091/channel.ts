@@ -330,6 +330,7 @@ export class Channel {
     this.#contents.clear()
     const ended = [...this.consumers.keys()].map((tag) => this.cancel(tag))
     this.transaction?.rollback()
+    this.deliveries.unsettled.settling.hurry()
     const returned: (Promise<void> | void)[] = []
     // Requeue every unacknowledged message. We wait only for these requeues, and not for the client's earlier
     // acknowledgements to reach the disk.

@@ -1,3 +1,5 @@
+import { hurry } from '../../base/async.ts'
+
 /** The operations of a client that have not finished. */
 export class Pending {
   readonly #operations = new Set<Promise<unknown>>()
@@ -18,8 +20,14 @@ export class Pending {
     })
   }
 
+  /** Starts the writes that wait for a later batch. */
+  hurry(): void {
+    for (const operation of this.#operations) hurry(operation)
+  }
+
   /** Waits only for the operations so far. Waiting until none is left would never end on a busy connection. */
   done(): Promise<void> | undefined {
+    this.hurry()
     return this.#operations.size === 0 ? undefined : Promise.allSettled(this.#operations).then(() => undefined)
   }
 }

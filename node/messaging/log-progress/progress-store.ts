@@ -18,6 +18,8 @@ const nothing = new Uint8Array(0)
  * stored before those are deleted.
  */
 const pagesPerWriteMax = 100
+/** A queue's loan must not miss its message's batch because acknowledgements are being written. */
+const attachedWritesMax = 2
 
 type Waiter = PromiseWithResolvers<SharingRefusal | undefined>
 type StoredMembers = Omit<MemberList, 'version'>
@@ -43,6 +45,8 @@ export function committedProgress(registers: Replica['registers'], group: string
 
 export class ProgressStore {
   attachment: Attachment | undefined
+  /** Whether a caller needs the next write as soon as possible. */
+  isDue = false
   readonly progress: Progress
   readonly #partition: Replica
   readonly #group: string
@@ -51,7 +55,8 @@ export class ProgressStore {
   readonly #changedPages = new Set<number>()
   #members: StoredMembers | undefined
   #isChanged = false
-  #isWriting = false
+  /** For each write that is not committed yet, the callers that wait for it. */
+  readonly #writes: Waiter[][] = []
   #isDeleted = false
   #isClosed = false
   #waiters: Waiter[] = []
@@ -99,7 +104,7 @@ export class ProgressStore {
   }
 
   get isSaved(): boolean {
-    return !this.#isChanged && !this.#isWriting
+    return !this.#isChanged && this.#writes.length === 0
   }
 
   finish(ranges: readonly OffsetRange[]): void {
@@ -157,22 +162,25 @@ export class ProgressStore {
 
   /**
    * Resolves when all changes so far are committed. Rejects with `SharingRefused` if the partition has no room for
-   * another register. Never resolves if the leadership ends first.
+   * another register. Never resolves if the leadership ends first. With `lingers`, this starts no write.
    */
-  async saved(): Promise<void> {
+  async saved(lingers = false): Promise<void> {
     if (this.#isClosed) refuse('moved')
     if (this.isSaved) return
     const waiter = Promise.withResolvers<SharingRefusal | undefined>()
-    this.#waiters.push(waiter)
-    this.save()
+    const waiters = this.#isChanged ? this.#waiters : this.#writes.at(-1)
+    waiters?.push(waiter)
+    if (!lingers) this.save()
     const refusal = await waiter.promise
     if (refusal !== undefined) refuse(refusal)
   }
 
-  /** Starts to write the changes, unless a write is in progress. The tick retries if the leader's queue is full. */
+  /** Starts to write the changes, unless too many writes are in progress. The tick retries if the leader is full. */
   save(): void {
     const partition = this.#partition
-    if (this.#isWriting || !this.#isChanged || this.#isClosed) return
+    if (!this.#isChanged || this.#isClosed) return
+    this.isDue = this.#waiters.length > 0
+    if (this.#writes.length >= (this.attachment === undefined ? 1 : attachedWritesMax)) return
     const { registers } = partition
     this.attachment?.beforeWrite()
     const pages = [...this.#changedPages].sort((a, b) => a - b).slice(0, pagesPerWriteMax)
@@ -194,13 +202,13 @@ export class ProgressStore {
     }
     this.#members = undefined
     this.#isChanged = this.attachment?.onWritten().hasMore === true || this.#changedPages.size > 0
-    this.#isWriting = true
+    this.isDue &&= this.#isChanged
     const waiters = this.#isChanged ? [] : this.#waiters.splice(0)
+    this.#writes.push(waiters)
     this.#partition.confirm(() => {
-      this.#isWriting = false
-      if (!this.#isChanged) waiters.push(...this.#waiters.splice(0))
+      this.#writes.splice(this.#writes.indexOf(waiters), 1)
       for (const { resolve } of waiters) resolve(undefined)
-      if (this.#waiters.length > 0) this.save()
+      if (this.isDue) this.save()
     })
   }
 

@@ -355,6 +355,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   }
 
   async close(): Promise<void> {
+    for (const partition of this.replicas.partitions.values()) partition.prepareToStop()
     await this.waits.until(
       () => [...this.replicas.partitions.values()].every(({ isReplaceable }) => isReplaceable),
       closeGraceMs,

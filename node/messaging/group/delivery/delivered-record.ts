@@ -56,7 +56,7 @@ export class Settlement<D extends DeliveryId> implements Settling {
     this.#countsConfirmed = true
   }
 
-  /** Acknowledges the record. If `isPatient` is true, the write may be delayed by a few milliseconds for batching. */
+  /** Acknowledges the record. If `isPatient` is true, the write may wait for `limits.queueLingerMs`. */
   ack(isPatient?: boolean): Promise<void> {
     try {
       const acked = this.#settler.ack(this.#delivery, isPatient)

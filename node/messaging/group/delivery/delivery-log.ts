@@ -3,6 +3,7 @@
  * entries are batched into the next message, so that a busy member writes few messages. See
  * docs/internals/queues.md, "Delivery to consumers".
  */
+import { lingering } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
 import { awaitedElsewhere, operatingErrors } from '../../../base/tasks.ts'
@@ -59,6 +60,8 @@ export class DeliveryLog {
   #timer: Timer | undefined
   /** True if no caller is waiting for the pending message, so that the message may be delayed to batch more entries. */
   #isPatient = false
+  /** True while the pending message has only acknowledgements, which wait for any other entry. */
+  #isHeldBack = false
   #writesInFlight = 0
   #isBusy = false
   #seekCount = 0
@@ -68,7 +71,12 @@ export class DeliveryLog {
   }
 
   get isCollecting(): boolean {
-    return this.#next !== undefined
+    return this.#next !== undefined && !this.#isHeldBack
+  }
+
+  /** Whether writes are so rare that `holdBack` saves one. */
+  get isQuiet(): boolean {
+    return !this.#isBusy && !this.isCollecting
   }
 
   /**
@@ -82,11 +90,12 @@ export class DeliveryLog {
 
   /** Whether a write is pending and no caller is waiting for it. */
   get isPatient(): boolean {
-    return this.#next !== undefined && this.#isPatient
+    return this.isCollecting && this.#isPatient
   }
 
   /** Shortens the batching delay of the pending write, because a caller is now waiting for it. */
   hurry(): void {
+    if (this.#isHeldBack) this.#collect()
     if (!this.#isPatient) return
     this.#isPatient = false
     if (this.#timer !== undefined && this.#writesInFlight === 0) this.#finishIn(limits.groupCollectSoonMs)
@@ -119,9 +128,18 @@ export class DeliveryLog {
    * busy member then delays the write for longer, to batch more entries.
    */
   logAck(ack: Ack, isPatient = false): LogWrite {
-    this.#options.progress.addAck(ack)
-    this.#acks.push(ack)
+    this.#addAck(ack)
     return this.#collect(isPatient)
+  }
+
+  /** Like `logAck`, but starts no write for `limits.queueLingerMs`. Call it only while `isQuiet`. */
+  holdBack(ack: Ack): Promise<void> {
+    this.#addAck(ack)
+    if (this.#next !== undefined) return this.#next.written
+    this.#next = nextWrite()
+    this.#isHeldBack = true
+    this.#finishIn(limits.queueLingerMs)
+    return lingering(this.#next.written, () => this.hurry())
   }
 
   /** Writes a message without entries, and resolves with whether enough members have stored it. */
@@ -146,22 +164,24 @@ export class DeliveryLog {
     this.#acks = []
   }
 
+  #addAck(ack: Ack): void {
+    this.#options.progress.addAck(ack)
+    this.#acks.push(ack)
+  }
+
   #collect(isPatient = false, lingers = false): LogWrite {
-    if (!isPatient) this.hurry()
-    if (this.#next === undefined) {
-      this.#isPatient = isPatient
-      const { promise, resolve } = Promise.withResolvers<Written>()
-      const confirmed = promise.then(({ replicated }) => replicated)
-      const written = promise.then(async ({ replicated, synced }) => {
-        await replicated
-        await synced
-      })
-      for (const each of [confirmed, written]) each.catch(awaitedElsewhere)
-      this.#next = { confirmed, written, resolve }
-      if (this.#writesInFlight > 0 || (this.#isBusy && isPatient) || lingers) this.#finishIn(limits.groupCollectMs)
-      else if (this.#isBusy) this.#finishIn(limits.groupCollectSoonMs)
-      else queueMicrotask(() => this.#finish())
+    if (this.#next !== undefined && !this.#isHeldBack) {
+      if (!isPatient) this.hurry()
+      return this.#next
     }
+    this.#next ??= nextWrite()
+    this.#isPatient = isPatient
+    this.#isHeldBack = false
+    this.#timer?.cancel()
+    this.#timer = undefined
+    if (this.#writesInFlight > 0 || (this.#isBusy && isPatient) || lingers) this.#finishIn(limits.groupCollectMs)
+    else if (this.#isBusy) this.#finishIn(limits.groupCollectSoonMs)
+    else queueMicrotask(() => this.#finish())
     return this.#next
   }
 
@@ -192,13 +212,15 @@ export class DeliveryLog {
   #writeNext(): void {
     const next = this.#next
     this.#next = undefined
+    this.#isHeldBack = false
     this.#writesInFlight++
     this.#isBusy = this.#attempts.length + this.#acks.length >= limits.groupBusyRecords
     const flushed = this.#flush()
     next?.resolve(flushed)
     const onWritten = () => {
       this.#writesInFlight--
-      if (this.#writesInFlight > 0 || this.#timer === undefined || (this.#isBusy && this.#isPatient)) return
+      if (this.#writesInFlight > 0 || this.#timer === undefined || this.#isHeldBack) return
+      if (this.#isBusy && this.#isPatient) return
       // A busy member delays the next write briefly. Consumers usually acknowledge records within that time, so the
       // write can include their acknowledgements.
       if (this.#isBusy) this.#finishIn(limits.groupCollectSoonMs)
@@ -247,6 +269,17 @@ export class DeliveryLog {
       throw error
     }
   }
+}
+
+function nextWrite(): NextWrite {
+  const { promise, resolve } = Promise.withResolvers<Written>()
+  const confirmed = promise.then(({ replicated }) => replicated)
+  const written = promise.then(async ({ replicated, synced }) => {
+    await replicated
+    await synced
+  })
+  for (const each of [confirmed, written]) each.catch(awaitedElsewhere)
+  return { confirmed, written, resolve }
 }
 
 /**

@@ -30,7 +30,8 @@ export interface DispatcherOptions extends DuplicateCheckOptions {
   deliveryLog: DeliveryLog
   /** The group's settings, which may change at any time. */
   settings: Readonly<
-    Pick<GroupSettings, 'visibilityMs' | 'maxReceives' | 'keepInFlight' | 'keepPlace' | 'dropDead' | 'keepDropped'>
+    Pick<GroupSettings, 'visibilityMs' | 'maxReceives' | 'keepInFlight' | 'keepPlace' | 'dropDead' | 'keepDropped'> &
+      Pick<GroupSettings, 'maxLength' | 'maxBytes'>
   >
   /** If true, an acknowledgement succeeds only when a majority of the voters has stored it. */
   quorum: boolean
@@ -237,6 +238,7 @@ export class Dispatcher implements AckHandler {
     // control message with the next delivery attempt. That saves one write on every peer.
     const lingers = isPatient && assignedTo?.target.polls === true
     if (lingers) this.#options.deliveryLog.linger()
+    else if (isPatient && this.#mayHoldBack) return this.#holdBackAck(delivery)
     const written = this.#finish(delivery, isPatient)
     if (isPatient && !lingers && assignedTo !== undefined && isLow(assignedTo)) this.#options.deliveryLog.hurry()
     return written
@@ -593,13 +595,32 @@ export class Dispatcher implements AckHandler {
   }
 
   #finish(delivery: Delivery, isPatient = false): Promise<void> {
-    const { backlog, deliveryLog, quorum } = this.#options
+    const { deliveryLog, quorum } = this.#options
     this.#forget(delivery, isPatient)
-    const write = deliveryLog.logAck(
-      backlog.isFromBeforeSeek(delivery) ? { ...delivery, from: delivery.index } : delivery,
-      isPatient,
-    )
+    const write = deliveryLog.logAck(this.#ackOf(delivery), isPatient)
     return quorum ? this.#confirmed(delivery, write.confirmed) : write.written
+  }
+
+  /** Senders on other peers check a length limit against the written acknowledgements. */
+  get #mayHoldBack(): boolean {
+    const { deliveryLog, quorum, settings } = this.#options
+    return deliveryLog.isQuiet && !quorum && !settings.maxLength && !settings.maxBytes
+  }
+
+  /** The consumer gets its credit back at once. Only the write waits, usually for the next record's attempt. */
+  #holdBackAck(delivery: Delivery): Promise<void> {
+    const { backlog, deliveryLog, onFreed, onIdle } = this.#options
+    backlog.finish(delivery)
+    release(delivery)
+    const written = deliveryLog.holdBack(this.#ackOf(delivery))
+    onFreed()
+    if (backlog.isIdle) onIdle()
+    this.serve()
+    return written
+  }
+
+  #ackOf(delivery: Delivery): Delivery {
+    return this.#options.backlog.isFromBeforeSeek(delivery) ? { ...delivery, from: delivery.index } : delivery
   }
 
   async #confirmed(delivery: Delivery, confirmed: Promise<boolean>): Promise<void> {

@@ -46,6 +46,8 @@ export interface LeadOptions
   readonly stored: StoredChain
   readonly invariants: Invariants
   readonly isRecreated: boolean
+  /** True if nobody reads from the followers, so that commits and removals can wait for the next batch. */
+  readonly tellsLate: boolean
   readonly clock: Pick<Clock, 'after' | 'now'>
   /** Sends a batch to the other replicas. This is called before the leader writes the batch to its own disk. */
   send(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
@@ -122,6 +124,8 @@ export class Lead {
   #announcedRemoval = nothingRemoved
   #writing: Promise<void> | undefined
   #announceTimer: Timer | undefined
+  #tellsLate: boolean
+  #hasUnsealedRemoval = false
   /** The batch whose commit the next batch of blocks waits for. `#gatherTimer` limits that wait. */
   #awaitedSeq = 0
   #gatherTimer: Timer | undefined
@@ -133,6 +137,7 @@ export class Lead {
 
   constructor(options: LeadOptions) {
     this.#options = options
+    this.#tellsLate = options.tellsLate
   }
 
   get opening(): Opening | undefined {
@@ -395,8 +400,18 @@ export class Lead {
 
   remove(removal: Removal): void {
     this.#options.stored.contents.remove(removal)
-    if (this.#queue.length === 0) this.#queue.push(new OpenBatch())
-    this.#run()
+    this.#hasUnsealedRemoval = true
+    if (this.#tellsLate) this.#announceCommitSoon()
+    else this.#sealSoon()
+  }
+
+  /** Announces commits without delay from now on. Call this before the replica stops. */
+  tellPromptly(): void {
+    if (!this.#tellsLate) return
+    this.#tellsLate = false
+    this.#announceTimer?.cancel()
+    this.#announceTimer = undefined
+    this.#announceCommit()
   }
 
   /**
@@ -518,14 +533,17 @@ export class Lead {
    */
   #announceCommitSoon(): void {
     if (this.#announceTimer !== undefined) return
-    this.#announceTimer = this.#options.clock.after(limits.logTellMs, () => {
+    this.#announceTimer = this.#options.clock.after(this.#tellsLate ? limits.queueTellMs : limits.logTellMs, () => {
       this.#announceTimer = undefined
       this.#announceCommit()
     })
   }
 
   #announceCommit(): void {
-    if (this.#isOver || this.#isPaused || !this.hasUnannouncedCommit) return
+    if (!this.#isOver && !this.#isPaused && (this.#hasUnsealedRemoval || this.hasUnannouncedCommit)) this.#sealSoon()
+  }
+
+  #sealSoon(): void {
     if (this.#queue.length === 0) this.#queue.push(new OpenBatch())
     this.#run()
   }
@@ -604,6 +622,7 @@ export class Lead {
     this.#announceTimer = this.#gatherTimer = undefined
     this.#awaitedSeq = hasBlocks ? this.#sealed : 0
     this.#announced = notes.committed
+    this.#hasUnsealedRemoval = false
     this.#announcedRemoval = stored.contents.removal
     const keys = stored.hasKeyIndex && next.keys.some((key) => key !== undefined) ? next.keys : undefined
     stored.cacheOwnBatch(batch, { notes, keys, blocks: hasBlocks ? next.blocks : undefined })

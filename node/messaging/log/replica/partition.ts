@@ -292,6 +292,10 @@ export class Partition implements Replica {
     return this.#lead === undefined || (this.#lead.isOpeningCommitted && !this.#lead.hasUnannouncedCommit)
   }
 
+  prepareToStop(): void {
+    this.#lead?.tellPromptly()
+  }
+
   get isVoter(): boolean {
     return this.#electors().includes(this.#options.me)
   }
@@ -584,6 +588,7 @@ export class Partition implements Replica {
     return new Lead({
       ...this.#options,
       isRecreated: isRecreated === true,
+      tellsLate: this.#options.finishedIn !== undefined,
       stored: this.stored,
       invariants: this.invariants,
       stamp: () => this.#stamp(),

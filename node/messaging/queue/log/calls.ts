@@ -111,6 +111,8 @@ export interface SettleRequest {
   readonly left: readonly Holder[]
   /** Whether the leader may wait a moment, so that one commit also carries the consumer's next messages. */
   readonly isPatient: boolean
+  /** Whether that wait may last `limits.queueLingerMs`, because the caller's later requests do not queue behind it. */
+  readonly lingers?: boolean
   readonly isRepeat: boolean
 }
 

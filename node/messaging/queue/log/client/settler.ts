@@ -1,10 +1,13 @@
 /**
- * Sends this peer's settlements for one queue to the leader, in order. One call is in flight at a time. Without a
- * leader, the callers get `NoMajority`, but their settlements are still sent when a leader is back.
+ * Sends this peer's settlements for one queue to the leader, in order. One call is in flight at a time, apart from
+ * acknowledgements that nobody awaits: those linger at the leader until its next write. Without a leader, the callers
+ * get `NoMajority`, but their settlements are still sent when a leader is back.
  */
 
+import { lingering } from '../../../../base/async.ts'
 import { GrapevineError, isError } from '../../../../base/errors.ts'
 import { limits } from '../../../../base/limits.ts'
+import { awaitedElsewhere } from '../../../../base/tasks.ts'
 import { Round, Rounds } from '../../../log-progress/rounds.ts'
 import { type Act, encodeAct, type Holder, type Lost, settleCall } from '../calls.ts'
 import type { LogQueue } from './queue.ts'
@@ -16,12 +19,20 @@ class QueueRound extends Round {
   readonly lost = new Map<string, Lost>()
   /** Unlike `ended`, this waits through the times without a leader. */
   readonly sent = Promise.withResolvers<void>()
+  /** The outcome of the acts. A lingering round ends, and lets the next round go, before this is known. */
+  readonly committed = Promise.withResolvers<void>()
+  readonly isOver = this.committed.promise.catch(awaitedElsewhere)
   isPatient = true
   sends = 0
 }
 
+/** A consumer that acknowledges faster than its leader writes has its acknowledgements written together. */
+const lingeringMax = 2
+
 export class Settler extends Rounds<QueueRound> {
   readonly #queue: LogQueue
+  readonly #lingering = new Set<QueueRound>()
+  readonly #flush = (): unknown => this.done()
   #lastReturn: QueueRound | undefined
   #acts = 0
 
@@ -35,13 +46,21 @@ export class Settler extends Rounds<QueueRound> {
     const round = this.#add(act)
     const key = `${round.acts.length - 1}/${act.offset}`
     round.isPatient = false
-    await round.outcome.promise
+    await round.committed.promise
     return round.lost.get(key)
   }
 
   /** For callers that do not ask whether the delivery had ended. */
   settlePatiently(act: Act): Promise<void> {
-    return this.#add(act).outcome.promise
+    return lingering(this.#add(act).committed.promise, this.#flush)
+  }
+
+  override done(): Promise<void> | undefined {
+    for (const round of this.rounds) round.isPatient = false
+    if (this.#lingering.size === 0) return super.done()
+    // Any request that is not patient makes the leader write.
+    if (!this.rounds.at(-1)?.isOpen) this.#open().isPatient = false
+    return Promise.all([super.done(), ...Array.from(this.#lingering, ({ isOver }) => isOver)]).then(() => undefined)
   }
 
   hurry(holder: Holder, number: number): void {
@@ -83,28 +102,50 @@ export class Settler extends Rounds<QueueRound> {
   }
 
   protected async send(round: QueueRound): Promise<void> {
+    const { acts, hurried, left } = round
+    const isOnlyAcks = round !== this.#lastReturn && left.length + hurried.length === 0 && acts.length > 0
+    round.isPatient &&= isOnlyAcks && this.#queue.consumers.size > 0
+    if (!round.isPatient || this.#lingering.size >= lingeringMax) return this.#sendUntilAnswered(round, false)
+    this.#lingering.add(round)
+    this.#queue.logs.clock.tasks.run('acknowledge messages', this.#sendUntilAnswered(round, true))
+  }
+
+  async #sendUntilAnswered(round: QueueRound, lingers: boolean): Promise<void> {
     for (;;) {
       try {
-        await this.#ask(round)
+        await this.#ask(round, lingers)
+        round.committed.resolve()
       } catch (error) {
-        for (const each of this.rounds) {
+        round.committed.reject(error)
+        for (const each of lingers ? [] : this.rounds) {
           each.isOpen = false
           each.outcome.reject(error)
+          each.committed.reject(error)
         }
         if (isError(error, 'NoMajority')) continue
       }
       this.#acts -= round.acts.length
+      this.#lingering.delete(round)
       if (this.#lastReturn === round) this.#lastReturn = undefined
       round.sent.resolve()
       return
     }
   }
 
-  async #ask(round: QueueRound): Promise<void> {
+  async #ask(round: QueueRound, lingers: boolean): Promise<void> {
     const { acts, hurried, left } = round
-    const isPatient =
-      round.isPatient && round !== this.#lastReturn && left.length === 0 && this.#queue.consumers.size > 0
-    const request = () => ({ acts: acts.map(encodeAct), hurried, left, isPatient, isRepeat: round.sends++ > 0 })
+    const request = () => {
+      const isRepeat = round.sends++ > 0
+      // Whoever has asked for haste may have asked the previous leader.
+      return {
+        acts: acts.map(encodeAct),
+        hurried,
+        left,
+        isPatient: round.isPatient,
+        lingers: lingers && !isRepeat,
+        isRepeat,
+      }
+    }
     const { lost, inFlight } = await this.#queue.ask(settleCall, request)
     this.#queue.onInFlight(inFlight)
     for (const [act, offset, reason] of lost) round.lost.set(`${act}/${offset}`, reason)

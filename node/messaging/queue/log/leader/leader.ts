@@ -7,7 +7,7 @@
  * - `dead-letters.ts`, `migration.ts` and `mirror.ts` work in the background.
  */
 
-import { sleep, waitAtMost } from '../../../../base/async.ts'
+import { waitAtMost } from '../../../../base/async.ts'
 import { limits } from '../../../../base/limits.ts'
 import { ownPrefix } from '../../../../base/message/headers.ts'
 import type { Timer } from '../../../../base/ports.ts'
@@ -73,6 +73,8 @@ export class QueueLeader {
   #phase: 'loading' | 'open' | 'closed' = 'loading'
   #wake: Timer | undefined
   #tidiedAt = 0
+  /** The number of requests whose acknowledgements wait for another write. */
+  #lingering = 0
   /** Identifies the retention period from which the expiries in the index were derived. */
   #retainedSince: number | undefined
 
@@ -150,10 +152,10 @@ export class QueueLeader {
     const isTidyDue = this.logs.steady.now() - this.#tidiedAt >= limits.logRetainMs
     if (isTidyDue || this.state.index.size > 0) this.act(() => this.consumers.dropAbsent())
     if (isTidyDue) this.#tidy()
-    this.state.store.save()
+    if (this.#lingering === 0 || this.state.store.isDue) this.state.store.save()
   }
 
-  async settle({ acts, hurried, left, isPatient, isRepeat, commit }: SettleRequest): Promise<Settled> {
+  async settle({ acts, hurried, left, isPatient, lingers, isRepeat, commit }: SettleRequest): Promise<Settled> {
     const lost: [number, number, Lost][] = []
     const isCommitLost = this.act(() => {
       // A leader that has been replaced must not answer from its outdated state, so every answer needs a commit.
@@ -172,9 +174,21 @@ export class QueueLeader {
       for (const holder of left) this.consumers.leave(holder)
       return false
     })
-    if (isPatient) await sleep(this.logs.steady, patienceMs)
-    await this.state.store.saved()
+    await (isPatient ? this.#savedWithin(lingers ? limits.queueLingerMs : patienceMs) : this.state.store.saved())
     return { lost, ...(isCommitLost && { isCommitLost }) }
+  }
+
+  async #savedWithin(ms: number): Promise<void> {
+    const { store } = this.state
+    this.#lingering++
+    const saving = store.saved(true)
+    const timer = this.logs.steady.after(ms, () => store.save())
+    try {
+      await saving
+    } finally {
+      timer.cancel()
+      this.#lingering--
+    }
   }
 
   async count(): Promise<Counted> {

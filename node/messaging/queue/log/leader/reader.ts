@@ -28,7 +28,8 @@ export class Reader {
     let part: LogPart | undefined
     for (const offset of offsets) {
       if (offset >= end) return
-      if (!part?.count || offset >= part.next || offset < part.offsetOf(0)) part = await this.#partAt(offset)
+      if (!part?.count || offset >= part.next || offset < part.offsetOf(0))
+        part = await this.#partAt(offset, part === undefined)
       const at = part.indexFrom(offset)
       if (at < part.count && part.offsetOf(at) === offset && this.#visit(part, at, visit) === 'stop') return
     }
@@ -76,9 +77,10 @@ export class Reader {
     return visit(offset, openedOf(this.#leader.queue, { records, at, offset, time, author: part.author }), at)
   }
 
-  async #partAt(offset: number): Promise<LogPart> {
+  /** The first read of a delivery does not yield, or the consumer's next request would miss the next batch. */
+  async #partAt(offset: number, isFirst = false): Promise<LogPart> {
     const { partition, logs, queue } = this.#leader
-    await logs.clock.breathe()
+    if (!isFirst) await logs.clock.breathe()
     const part = await partition.read(offset)
     this.#leader.assertCurrent()
     if (part !== undefined) return part

@@ -1,0 +1,97 @@
+/** An acknowledgement that the client does not await waits for its queue's next write. Nothing else waits for it. */
+import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
+import { openAmqp } from '../../../node/streams.ts'
+import { AmqpClient } from '../../../sim/workload/gateway/amqp-client.ts'
+import { on } from '../../cluster/claim/mesh.ts'
+import { suite } from '../../helper/suite.ts'
+import { random, withGateways } from '../simulated.ts'
+
+const test = suite('lingering acknowledgements')
+
+/** The story begins when a worker on the second peer holds two messages that were sent through the first. */
+function withWorker(type, story) {
+  return withGateways(openAmqp, async (tools) => {
+    const { world, brokers, until } = tools
+    const [sender, worker] = await Promise.all(
+      brokers.slice(0, 2).map(({ host, accept }) => on(host, () => AmqpClient.connect(accept, random))),
+    )
+    const [a, b] = brokers.map(({ host }) => host)
+    const received = []
+    const declared = { queue: 'jobs', durable: true, arguments: { 'x-queue-type': type } }
+    await on(a, () => sender.call('queue.declare', declared))
+    await world.sleep(1_000)
+    await on(b, () => worker.call('basic.consume', { queue: 'jobs' }))
+    worker.listen((message) => received.push(message))
+    await world.sleep(10_000)
+    for (const text of ['one', 'two']) await on(a, () => sender.publish('', 'jobs', text))
+    await until(() => received.length === 2)
+    await world.sleep(1_000)
+    const settle = (verb, text, more) => {
+      const { deliveryTag } = received.find((each) => each.text === text)
+      b.within(() => worker.send(verb, { deliveryTag, ...more }))
+    }
+    await story({ ...tools, received, settle, call: (...asked) => on(b, () => worker.call(...asked)) })
+  })
+}
+
+async function leftAfterPowerCut({ world, hosts }) {
+  for (const host of hosts) host.crash('power')
+  await Promise.all(hosts.map((host) => host.start()))
+  await world.sleep(20_000)
+  const left = await on(hosts[2], (peer) => peer.queue('jobs', { codec: 'bytes' }).receive({ max: 9, waitMs: 20_000 }))
+  return left.map(({ value }) => Buffer.from(value).toString())
+}
+
+for (const type of ['quorum', 'classic']) {
+  test(`an acknowledgement is written even if nothing follows it (${type})`, () =>
+    withWorker(type, async (tools) => {
+      tools.settle('basic.ack', 'one')
+      await tools.world.sleep(limits.queueLingerMs + 100)
+      assert.equal(await leftAfterPowerCut(tools), ['two'])
+    }))
+
+  test(`a request that follows an acknowledgement has it written at once (${type})`, () =>
+    withWorker(type, async (tools) => {
+      const { time } = tools.world
+      tools.settle('basic.ack', 'one')
+      tools.settle('basic.ack', 'two')
+      await tools.world.sleep(1)
+      const began = time.now()
+      await tools.call('queue.declare', { queue: 'jobs', passive: true })
+      assert.ok(time.now() - began < 0.75 * limits.queueLingerMs, `${time.now() - began} ms`)
+      assert.equal(await leftAfterPowerCut(tools), [])
+    }))
+
+  test(`closing the channel has its acknowledgements written at once (${type})`, () =>
+    withWorker(type, async (tools) => {
+      tools.settle('basic.ack', 'one')
+      tools.settle('basic.ack', 'two')
+      await tools.world.sleep(1)
+      void tools.call('channel.close', {})
+      await tools.world.sleep(limits.queueLingerMs / 2)
+      assert.equal(await leftAfterPowerCut(tools), [])
+    }))
+
+  test(`a returned message does not wait behind an acknowledgement (${type})`, () =>
+    withWorker(type, async ({ world, received, settle }) => {
+      settle('basic.ack', 'one')
+      await world.sleep(1)
+      settle('basic.nack', 'two', { requeue: true })
+      assert.ok(await world.until(() => received.length === 3, limits.queueLingerMs, 1))
+      assert.is(received[2].text, 'two')
+    }))
+}
+
+for (const at of [0, 2])
+  test(`an acknowledgement that waits at a leader survives the death of peer ${at}`, () =>
+    withWorker('quorum', async ({ world, hosts, received, settle }) => {
+      settle('basic.ack', 'one')
+      await world.sleep(50)
+      hosts[at].crash('killed')
+      await world.sleep(20_000)
+      const { ready, inFlight } = await on(hosts[1], (peer) => peer.queue('jobs').stats())
+      assert.equal([ready, inFlight, received.length], [0, 1, 2])
+    }))
+
+test.run()
