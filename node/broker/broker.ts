@@ -110,9 +110,9 @@ export class Broker {
     this.#rerouting = new Rerouting(parts.view)
   }
 
-  /** Returns when the most recently started peer of the cluster started, in ms since the epoch. */
-  latestStartAt(): number {
-    return this.#parts.latestStartAt()
+  /** Returns when a peer of the cluster last started, fell silent or returned, in ms since the epoch. */
+  latestOutageAt(): number {
+    return this.#parts.latestOutageAt()
   }
 
   /** Returns 32 random hex digits. */

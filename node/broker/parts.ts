@@ -58,5 +58,5 @@ export interface BrokerParts {
   readonly usage: Usage
   readonly unmet: UnmetOptions
   hasNamespace(name: string): Promise<boolean>
-  latestStartAt(): number
+  latestOutageAt(): number
 }

@@ -37,17 +37,20 @@ export class HeldMessage implements Held, Tagged {
   readonly #key: string | undefined
   readonly #id: string | undefined
   readonly #holdings: Holdings
+  readonly #isRedelivered: boolean
   readonly #onSettled: () => void
   isSettled = false
   /** True while a commit decides about the message. Nothing else may settle the message then. */
   isCommitting = false
 
-  constructor(holdings: Holdings, { settlement, id }: Offered, key: string | undefined, onSettled: () => void) {
+  constructor(holdings: Holdings, offered: Offered, key: string | undefined, onSettled: () => void) {
+    const { settlement, id, attempt = 1 } = offered
     this.tag = holdings.unsettled.nextTag()
     this.since = holdings.parts.clock.now()
     this.record = settlement
     this.#key = key
     this.#id = id
+    this.#isRedelivered = attempt > 1
     this.#holdings = holdings
     this.#onSettled = onSettled
   }
@@ -56,8 +59,9 @@ export class HeldMessage implements Held, Tagged {
     this.settle((record) => (urgency === 'now' ? record.ack() : record.ackPatiently()))
   }
 
-  release(): void {
+  release(how?: 'uncounted'): void {
     this.settle((record) => {
+      if (how === 'uncounted' && this.#isRedelivered) return record.returnUnused()
       if (this.#id !== undefined) this.#holdings.parts.redeliveries.onReturned(this.#id)
       return record.nack()
     })

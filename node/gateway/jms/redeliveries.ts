@@ -1,8 +1,8 @@
 /**
  * Decides which delivery count a client sees. ActiveMQ's client moves a message to the dead letters unread if the count
- * exceeds its limit. The core also counts the deliveries that were only prefetched when a peer crashed, so seven
- * crashes would be enough. ActiveMQ forgets its counts at a restart. Likewise, if any peer has started since a message
- * was sent, the message is marked as redelivered, but only the returns through this peer count.
+ * exceeds its limit. The core also counts the deliveries that were only prefetched when a peer crashed or was cut off,
+ * so seven such failures would be enough. ActiveMQ forgets its counts at a restart. Likewise, if any peer has had an
+ * outage since a message was sent, the message is marked as redelivered, but only the returns through this peer count.
  */
 
 import { limits } from '../../base/limits.ts'
@@ -27,7 +27,7 @@ export class Redeliveries {
 
   /** `attempt` is the core's count, which is 1 for the first delivery. */
   attemptOf({ id = '', time = 0 }: Received, attempt: number): number {
-    if (attempt <= 2 || time > this.#broker.latestStartAt()) return attempt
+    if (attempt <= 2 || time > this.#broker.latestOutageAt()) return attempt
     return Math.min(attempt, 1 + (this.#returns.get(id) ?? 1))
   }
 

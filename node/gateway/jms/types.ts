@@ -58,8 +58,11 @@ export interface SendOptions {
 export interface Held {
   /** With `patiently`, the peer may delay the acknowledgement to batch it. Use that if the client awaits no reply. */
   ack(urgency?: 'now' | 'patiently'): void
-  /** Returns the message for redelivery. The delivery counts, so the next consumer sees the message as redelivered. */
-  release(): void
+  /**
+   * Returns the message for redelivery. The delivery counts, so the next consumer sees the message as redelivered. With
+   * `uncounted`, a message that is already marked so keeps its count.
+   */
+  release(how?: 'uncounted'): void
   /** Returns a message that the application never saw. */
   returnUnused(): void
   /** Moves a persistent message of a queue or a named subscription to `ActiveMQ.DLQ`. Drops any other message. */

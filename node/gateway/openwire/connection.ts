@@ -186,6 +186,7 @@ export class Connection implements Conversation {
       isFull: () => connection.outbox.isFull,
       nextTag: () => ++this.#tag,
       end: () => this.#end(),
+      hasEnded: () => this.#isClosed,
     }
   }
 

@@ -168,7 +168,9 @@ export class Consumer implements JmsSink {
     const closing = this.#subscription?.close()
     for (const { held, tag, isSeen, isInTransaction } of this.#dispatched.values()) {
       if (isInTransaction) continue
-      if (isSeen || lastSeen === lastSeenUnknown || tag <= lastSeen) held.release()
+      // A peer that keeps sending its clients away must not use up the redeliveries of all that they have prefetched.
+      if (!isSeen && lastSeen === lastSeenUnknown && this.#parts.wire.hasEnded()) held.release('uncounted')
+      else if (isSeen || lastSeen === lastSeenUnknown || tag <= lastSeen) held.release()
       else held.returnUnused()
     }
     this.#dispatched.clear()

@@ -14,4 +14,6 @@ export interface Wire {
   nextTag(): number
   /** Closes the connection. A client with failover then connects again. */
   end(): void
+  /** Whether this peer has closed the connection, and not the client. */
+  hasEnded(): boolean
 }

@@ -105,7 +105,10 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   const isHeardOf = (peer: PeerId) => logs.remotes?.isHeardByOthers(peer) === true
   const peers = () => members.entries.peers()
   const endpoints = new Endpoints({ me: host.id, registry: entries, presence, peers, isRunning, isHeardOf, tell })
-  const latestStartAt = () => members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), 0)
+  const latestOutageAt = () => {
+    const silenceAt = clock.now() - (logs.remotes?.calmMs() ?? Number.POSITIVE_INFINITY)
+    return members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), silenceAt)
+  }
   const namespaces = new MeshNamespaces({ ...modules, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)
   const parameters = new Parameters(entries, users.accounts, view)
@@ -130,7 +133,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   })
   onClose(() => pressure.close())
   const administration = { pressure, parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
-  const parts = { ...modules, ...administration, clock, random, endpoints, events, latestStartAt }
+  const parts = { ...modules, ...administration, clock, random, endpoints, events, latestOutageAt }
   const scheduler = new Scheduler({
     parts,
     registry: entries,

@@ -1,5 +1,6 @@
 /** ActiveMQ's destinations through three peers. The tests in test/client/jms do the same with the real client. */
 import * as assert from 'uvu/assert'
+import { brokerOf } from '../../../node/gateway/contract.ts'
 import { acquainted, addressesOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -168,6 +169,25 @@ test(
     const peers = endpoints.map(({ peer }) => peer)
     await acquainted([...peers, await peerOf(use, { join: await addressesOf(peers[0]) })])
     assert.equal(await countsThrough([c, c, c, c]), [1, 1, 2, 3])
+  },
+  slow,
+)
+
+test(
+  'a peer that keeps closing connections does not use up the redeliveries of prefetched messages',
+  async ({ use }) => {
+    const endpoints = await threeEndpoints(use)
+    const counts = []
+    for (let round = 0; round < 9; round++) {
+      const { peer, connect } = endpoints[round % 3]
+      const client = await connect()
+      if (round === 0) await client.send('jobs', 'job')
+      counts.push((await (await client.consume('jobs')).next()).redeliveryCounter)
+      const { connections } = brokerOf(peer, 'openwire')
+      for (const each of await connections.list()) await connections.close(each, 'maintenance')
+      await client.closed
+    }
+    assert.equal(counts, [0, 1, 1, 1, 1, 1, 1, 1, 1])
   },
   slow,
 )

@@ -152,6 +152,15 @@ export class Remotes {
     return now - remote.heardAt < limits.logHeardMs && now - remote.returnedAt >= limits.logHeardMs
   }
 
+  /** Returns the time since any peer last fell silent or returned. */
+  calmMs(): number {
+    const now = this.#clock.now()
+    let latest = Number.NEGATIVE_INFINITY
+    for (const { heardAt, returnedAt, closedAt } of this.#remotes.values())
+      latest = Math.max(latest, closedAt ?? (now - heardAt >= limits.logHeardMs ? heardAt : returnedAt))
+    return now - latest
+  }
+
   /** Returns the connected peers that could store a replica. */
   candidates(): { replica: ReplicaId; hasDisk: boolean }[] {
     const candidates = []
