@@ -78,10 +78,10 @@ export interface Version {
   readonly claim: string
   readonly count: number
   /**
-   * Set while the claim is tentative, to the claim that it found. Other peers may not know of it yet, so it wins only
-   * against that claim, and not against one that another peer has made since, whatever the clocks say.
+   * Set while the claim is tentative, to the version that it found. It wins only against that version, and not against
+   * one that the former owner or another claim has written since, whatever the clocks say.
    */
-  readonly base?: string | undefined
+  readonly base?: Version | undefined
 }
 
 export interface Row extends Version, RecordPlace {
@@ -99,7 +99,7 @@ export interface Row extends Version, RecordPlace {
 }
 
 /** The `base` of a tentative claim that found no record. */
-export const noClaim = '0'
+export const noVersion: Version = { claim: '0', count: 0 }
 
 const versionHeader = 'grapevine-version'
 
@@ -128,7 +128,7 @@ export class SessionTable {
   /** Returns a claim that is later than all claims on the key that this peer knows. */
   nextClaim(key: string): string {
     const { clock, random } = this.#parts
-    const epoch = Math.max(Math.floor(clock.now()), Number.parseInt(this.get(key)?.claim ?? noClaim, 10) + 1)
+    const epoch = Math.max(Math.floor(clock.now()), Number.parseInt((this.get(key) ?? noVersion).claim, 10) + 1)
     return `${String(epoch).padStart(15, '0')}-${Buffer.from(random.bytes(4)).toString('hex')}`
   }
 
@@ -140,7 +140,7 @@ export class SessionTable {
     if (known !== undefined && (known.isShadowed || known.author !== this.#parts.me))
       hybrid.observe({ time: known.latest + 1, tick: 0 })
     const value = Buffer.from(session === undefined ? '' : JSON.stringify(session))
-    const text = [version.claim, version.count, version.base].filter((part) => part !== undefined).join('.')
+    const text = [version, version.base].flatMap((each) => (each ? [each.claim, each.count] : [])).join('.')
     const record = { key, value, headers: { [versionHeader]: text } }
     await topics.append(this.follower.log.topic, record, { confirm: 'auto', timeoutMs: limits.confirmTimeoutMs })
   }
@@ -149,7 +149,7 @@ export class SessionTable {
     const { records } = slice
     for (let at = slice.from; at < slice.to; at++) {
       const key = records.key(at)
-      const [claim = '', count, base] = records.headers(at, versionHeader)[versionHeader]?.split('.') ?? []
+      const [claim = '', count, base, baseCount] = records.headers(at, versionHeader)[versionHeader]?.split('.') ?? []
       const text = Buffer.from(records.value(at)).toString()
       const session = text === '' ? undefined : parseValue(storedSession, text)
       if (key === undefined || !/^\d{15}-/.test(claim) || (text !== '' && session === undefined)) continue
@@ -160,7 +160,7 @@ export class SessionTable {
         key,
         claim,
         count: Number(count),
-        base,
+        base: base === undefined ? undefined : { claim: base, count: Number(baseCount) },
         author,
         session,
         time,
@@ -197,12 +197,13 @@ export class SessionTable {
 }
 
 export function compare(one: Version, other: Version): number {
-  const [rank, otherRank] = [rankOf(one), rankOf(other)]
-  return rank === otherRank ? one.count - other.count : rank > otherRank ? 1 : -1
+  const order = comparePlain(one.base ?? one, other.base ?? other)
+  if (order !== 0) return order
+  return one.base && other.base ? comparePlain(one, other) : Number(Boolean(one.base)) - Number(Boolean(other.base))
 }
 
-function rankOf({ claim, base }: Version): string {
-  return base === undefined ? claim : `${base}/${claim}`
+function comparePlain(one: Version, other: Version): number {
+  return one.claim === other.claim ? one.count - other.count : one.claim > other.claim ? 1 : -1
 }
 
 /** Returns the time at which an offline session expires. */

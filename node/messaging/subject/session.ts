@@ -9,7 +9,7 @@ import { awaitedElsewhere, sendErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { dedupIdOf } from './seen.ts'
 import type { SessionReading } from './session-reading.ts'
-import { compare, noClaim, type Row, type StoredSession, type Version, type Will } from './session-table.ts'
+import { compare, noVersion, type Row, type StoredSession, type Version, type Will } from './session-table.ts'
 import type { Sessions } from './sessions.ts'
 
 export interface SessionOptions {
@@ -87,9 +87,9 @@ export class Session {
     this.will = options.will
     this.#queues = resumed?.queues ?? []
     this.isTentative = sessions.parts.view.isStrict && this.expiresMs > 0
-    const found = sessions.table.get(id.key)
-    const base = this.isTentative ? (found?.base ?? found?.claim ?? noClaim) : undefined
-    this.#version = { claim: this.claim, count: 0, base }
+    const found = sessions.table.get(id.key) ?? noVersion
+    const { claim, count } = found.base ?? found
+    this.#version = { claim: this.claim, count: 0, base: this.isTentative ? { claim, count } : undefined }
   }
 
   /** Defined once the session has begun to end. Resolves when its last state is saved, and never rejects. */
@@ -107,10 +107,11 @@ export class Session {
     if (this.#ending !== undefined) return Promise.reject(closedError())
     this.#timer?.cancel()
     this.#timer = undefined
+    const askedAt = this.#sessions.parts.clock.now()
     this.#next ??= Promise.resolve(this.#writing).then(() => {
       this.#next = undefined
       if (this.#ending !== undefined) throw closedError()
-      const written = this.#write(this.#stored())
+      const written = this.#write(this.#stored()).then(() => this.#confirmOwner(askedAt))
       this.#writing = written.catch(awaitedElsewhere)
       return written
     })
@@ -181,6 +182,14 @@ export class Session {
     // A client announces itself only when it connects, so it would stay "offline" for its subscribers.
     this.will = undefined
     this.#onLost('will-sent')
+  }
+
+  /** A slow write may have been cut off, and another peer may have taken the session without asking. */
+  async #confirmOwner(askedAt: number): Promise<void> {
+    const { view, clock } = this.#sessions.parts
+    if (!view.isStrict || this.isTentative || clock.now() - askedAt < limits.subjectAskMs / 2) return
+    await this.#sessions.read()
+    if (this.#ending !== undefined) throw closedError()
   }
 
   /** If the last write fails, the session still names this peer as its owner, and `duties.ts` finishes the work. */

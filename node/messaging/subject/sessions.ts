@@ -161,7 +161,7 @@ export class Sessions {
       ? undefined
       : await this.parts.race.enter(`session/${this.#spaceId}/${key}`, () => false)
     try {
-      await this.#read()
+      await this.read()
       const stored = this.table.get(key)?.session
       if (stored !== undefined) options.check?.(stored)
       const isUnwanted = () => options.isWanted?.() === false
@@ -173,7 +173,8 @@ export class Sessions {
     }
   }
 
-  async #read(): Promise<void> {
+  /** Resolves when the table has all confirmed versions, or rejects with `ReadTimeout`. */
+  async read(): Promise<void> {
     await this.table.barrier.require((friends) => this.#hasAskedEnough(friends))
     this.table.barrier.requireReadable()
   }
@@ -221,8 +222,11 @@ export class Sessions {
     try {
       await session.save()
       // Of two claims that read again after their writes, one sees the other. The loser ends.
-      if (session.isTentative) await this.#read()
-      session.isTentative = false
+      if (session.isTentative) {
+        await this.read()
+        session.isTentative = false
+        session.saveSoon()
+      }
       if (!isResumed) await this.deleteUnused(previous?.queues)
     } catch (error) {
       session.will = undefined
