@@ -68,7 +68,7 @@ async function routeAgain(parts: BrokerParts, guard: Guard, committed: readonly 
     if (writes.length > 0) await parts.commits.commit(writes, [])
     await sendToTemporary(parts, routed)
   } catch (error) {
-    parts.clock.tasks.report('route a commit again', error, brokerErrors)
+    parts.clock.tasks.report('route a commit again', error, [...brokerErrors, 'CommitUnknown'])
     const sentence = `the commit has happened, but a queue that was bound meanwhile did not take its messages: ${(error as Error).message}`
     throw new GrapevineError('CommitUnknown', sentence, { id: '' }, error)
   }
