@@ -36,6 +36,8 @@ export interface ExchangeOptions {
   clock: Clock
   random: Random
   links(): readonly Link[]
+  /** Returns the peers that can already report copies, each with an object that stands for its connection. */
+  reporters?(): Iterable<readonly [PeerId, connection: object]>
   isLarge?(): boolean
   /** Whether the friend is known to run an earlier release, which may have no registry. */
   isOutdated?(peer: PeerId): boolean
@@ -79,6 +81,8 @@ export class RegistryExchange {
   isBlank = false
   readonly #options: ExchangeOptions
   readonly #friends = new WeakMap<Link, Friend>()
+  /** When a confirmation first found each connection without a link. */
+  readonly #unlinkedSince = new WeakMap<object, number>()
   readonly #timer: Timer
   readonly #forwarding: Forwarding
   readonly #waiters = new Set<{ isDone(): boolean; resolve(): void }>()
@@ -135,16 +139,48 @@ export class RegistryExchange {
     if (!this.matchOf(link).isComplete) this.#ask(link)
   }
 
-  /** Resolves when the links to these friends have matched, or make no progress. */
-  async matched(isWanted: (peer: PeerId) => boolean): Promise<void> {
+  /**
+   * Resolves when the links to these friends have matched, or make no progress. A friend can report a copy, and be cut
+   * off before it has sent its entries. With `needsFriend`, this then waits for any of them to be heard again.
+   */
+  async matched(isWanted: (peer: PeerId) => boolean, needsFriend = false): Promise<void> {
+    const { links, clock } = this.#options
+    const endsAt = clock.now() + limits.registryFirstSyncMs
+    if ((await this.#awaitMatches(isWanted)) || !needsFriend) return
+    while (!this.#isClosed && clock.now() < endsAt) {
+      const hasAnswered = this.#ping()
+      const isHeard = () => links().some((link) => isWanted(link.peer) && hasAnswered(link))
+      await this.#until(isHeard)
+      if (isHeard()) return void (await this.#awaitMatches(isWanted))
+    }
+  }
+
+  /** Resolves with false if it has given up on a friend. */
+  async #awaitMatches(isWanted: (peer: PeerId) => boolean): Promise<boolean> {
     const { links, isOutdated, clock } = this.#options
-    const isUnderway = (link: Link) =>
-      link.open && this.matchOf(link).isUnderway(clock.now()) && isWanted(link.peer) && !isOutdated?.(link.peer)
+    const isAwaited = (peer: PeerId) => isWanted(peer) && !isOutdated?.(peer)
+    const isUnderway = (link: Link) => link.open && this.matchOf(link).isUnderway(clock.now()) && isAwaited(link.peer)
+    const unlinked = this.#unlinked(isAwaited)
+    const isLinked = () => this.#unlinked((peer) => unlinked.includes(peer)).length === 0
+    while (unlinked.length > 0 && !this.#isClosed && !isLinked()) await this.#until(isLinked, limits.barrierRetryMs)
     const awaited = links().filter(isUnderway)
     while (!this.#isClosed && awaited.some(isUnderway)) {
       await this.#until(() => !awaited.some(isUnderway), limits.barrierRetryMs)
       for (const link of awaited.filter(isUnderway)) this.advance(link)
     }
+    const isMatched = (link: Link) => this.matchOf(link).isComplete || !isAwaited(link.peer)
+    return awaited.every(isMatched) && unlinked.every((peer) => links().some((link) => link.peer === peer))
+  }
+
+  /** The links of a new connection open one by one. Returns the peers whose link is still expected. */
+  #unlinked(isAwaited: (peer: PeerId) => boolean): PeerId[] {
+    const { links, reporters, clock } = this.#options
+    const linked = new Set(links().flatMap(({ peer, open }) => (open ? peer : [])))
+    const now = clock.now()
+    return [...(reporters?.() ?? [])].flatMap(([peer, connection]) => {
+      if (linked.has(peer) || !isAwaited(peer)) return []
+      return now - getOrAdd(this.#unlinkedSince, connection, () => now) < limits.registryMatchMs ? peer : []
+    })
   }
 
   /**

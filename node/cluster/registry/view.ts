@@ -21,6 +21,8 @@ export interface ViewOptions extends Omit<BarrierOptions, 'saved' | 'onPassed'> 
   hasOthers(): boolean
   /** Whether the peer's copies count for a confirmation. */
   isReplica(peer: PeerId): boolean
+  /** Whether a peer that reaches no replica confirms nothing. */
+  isNeverAlone(): boolean
   /** How long a view stays fresh. It is longer than `limits.viewFreshMs` if the council is far away. */
   freshMs(): number
   /** Resolves when this peer has met another peer, or has stopped looking for one. */
@@ -230,10 +232,10 @@ export class View {
    * arrived is read, and until new links to replicas have brought their entries.
    */
   #settle(): Promise<void> {
-    const { exchange, isReplica } = this.#options
+    const { exchange, isReplica, isNeverAlone } = this.#options
     this.#settling ??= sleep(this.#clock, 0).then(() => {
       this.#settling = undefined
-      return exchange.matched(isReplica)
+      return exchange.matched(isReplica, isNeverAlone())
     })
     this.#settling.catch(awaitedElsewhere)
     return this.#settling

@@ -191,6 +191,12 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     isOutdated: (peer) => presence.card(peer) !== undefined && presence.card(peer)?.storage === undefined,
     onFirstLevel: () => assembly.modules?.topics.recheck(),
     links: () => friends.links(),
+    *reporters() {
+      for (const peer of assembly.modules?.sync.friends() ?? []) {
+        const connection = host.connectionOf(peer)
+        if (connection !== undefined) yield [peer, connection]
+      }
+    },
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })
   onClose(() => exchange.close())
@@ -209,6 +215,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     isStrict: () => production.isInForce,
     hasOthers: () => members.disks.others > 0 || friends.links().length > 0,
     isReplica: (peer) => presence.card(peer) === undefined || members.disks.isEligible(peer),
+    isNeverAlone: () => later().secondDisk.isOn,
     freshMs: () => stretchedMs(limits.viewFreshMs, limits.viewFreshTrips, roundTrips.longestMs(claims.arbiters)),
     joined: () => later().topics.joined(),
   })
