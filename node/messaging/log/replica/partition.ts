@@ -601,7 +601,11 @@ export class Partition implements Replica {
         this.#stepDown()
         onFailed(error)
       },
-      onCommitted: onChange,
+      onCommitted: () => {
+        // A leader that has committed a batch holds every committed record, whatever it has lost before (rule 10).
+        this.#campaign.onCaughtUp(this.stored.chain.committed)
+        onChange()
+      },
     })
   }
 
