@@ -79,7 +79,7 @@ export class Confirmations {
     return this.#waiting.size
   }
 
-  waits(): Iterable<ConfirmOptions> {
+  waits(): Iterable<ConfirmOptions & { readonly feed: FeedId; readonly seq: number }> {
     return this.#waiting
   }
 

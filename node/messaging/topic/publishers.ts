@@ -7,6 +7,7 @@ import type { RecordInput } from '../../base/wire/body.ts'
 import { commitsTopic, isOwn, passingKindOf } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
 import { FeedWriter } from '../../storage/feed/writer.ts'
+import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { Confirmations, type ConfirmOptions } from './confirm.ts'
 import { type CopyRulesOptions, TopicCopyRules } from './copy-rules.ts'
 import { Gathering } from './gathering.ts'
@@ -63,6 +64,12 @@ export class Publishers {
     const known = this.#publishers.get(topic)
     if (isBusy !== undefined && known?.publisher.tip?.feed === feed) known.linger?.onStored(peer, seq, isBusy)
     known?.confirmations.onConfirmed(peer, feed, seq)
+  }
+
+  /** Returns the offset of the oldest batch whose publisher still waits for copies, or infinity. */
+  firstAwaited(log: TopicLog): number {
+    const [oldest] = this.#publishers.get(log.topic)?.confirmations.waits() ?? []
+    return (oldest && log.offsetOf(oldest.feed, oldest.seq)) ?? Number.POSITIVE_INFINITY
   }
 
   recheck(): void {

@@ -141,7 +141,9 @@ export class QueueCleanup {
     const { state } = await this.#overviews.observe(controlOf(log.topic, group))
     const { settings, progress } = state
     if (settings === undefined) return
-    const end = Math.max(placement.sparedEnd(log), this.#subscriptions.isAnyElsewhere(state) ? 0 : endOffset)
+    const readEnd = Math.max(placement.sparedEnd(log), this.#subscriptions.isAnyElsewhere(state) ? 0 : endOffset)
+    // A friend that skips a removed batch reports it as stored, which would confirm a copy that never existed.
+    const end = Math.min(readEnd, this.#parts.topics.publishers.firstAwaited(log))
     if (end <= log.startOffset) return
     if (watched.removal?.parts.progress !== progress) {
       const place = { group, type: settings.type, attributesOf: this.#attributesOf }
