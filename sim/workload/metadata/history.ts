@@ -29,6 +29,8 @@ export interface Probe {
   readonly at: number
   /** Whether all other peers had the rule's entry when the message was sent. */
   readonly wasKnown: boolean
+  /** Whether another peer had lost the entry with its damaged state when the send ended. */
+  wasLost?: boolean
   endedAt?: number
   isConfirmed: boolean
   isReceived: boolean

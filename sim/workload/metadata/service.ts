@@ -131,12 +131,13 @@ export class MetadataService {
     const { probes } = this.#history
     const through = this.#random.pick(ways[rule.kind])
     const others = this.#host.world.peers.filter((each) => each !== this.#host)
-    const wasKnown = others.every(({ registry }) => registry.has(rule.entry ?? ''))
-    const sent = { id: probes.length, peer: this.#host.name, rule, through, at: this.#now, wasKnown }
+    const isKnown = () => others.every(({ registry }) => registry.has(rule.entry ?? ''))
+    const sent = { id: probes.length, peer: this.#host.name, rule, through, at: this.#now, wasKnown: isKnown() }
     const probe: Probe = { ...sent, isConfirmed: false, isReceived: false }
     probes.push(probe)
     probe.isConfirmed = await this.#attempt(() => this.#send(probe))
     probe.endedAt = this.#now
+    probe.wasLost = probe.wasKnown && !isKnown()
     return probe.isConfirmed
   }
 
