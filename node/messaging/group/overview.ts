@@ -38,7 +38,8 @@ export class Overviews {
 
   /** Returns a summary of the group, or undefined if no member has opened the group yet. */
   async of(place: OverviewPlace): Promise<GroupSummary | undefined> {
-    return summaryOf(place, await this.observe(place.control), this.#parts)
+    const observed = await this.observe(place.control)
+    return againIfClosed(() => summaryOf(place, observed, this.#parts))
   }
 
   /**
@@ -46,11 +47,7 @@ export class Overviews {
    * store it.
    */
   async observe(control: TopicName): Promise<Observed> {
-    // Retry once if the log was closed during the read. That happens when this peer stops storing the control topic.
-    return this.#observe(control).catch((error) => {
-      if (!isError(error, 'PeerClosed')) throw error
-      return this.#observe(control)
-    })
+    return againIfClosed(() => this.#observe(control))
   }
 
   async #observe(control: TopicName): Promise<Observed> {
@@ -108,6 +105,14 @@ export class Overviews {
     if (this.#followed.get(followed.control) === followed) this.#followed.delete(followed.control)
     this.#parts.clock.tasks.run('stop following a group', followed.close())
   }
+}
+
+/** Reads once more if a log was closed during the read, which happens when this peer stops storing the topic. */
+function againIfClosed<T>(read: () => Promise<T>): Promise<T> {
+  return read().catch((error) => {
+    if (!isError(error, 'PeerClosed')) throw error
+    return read()
+  })
 }
 
 async function summaryOf(
