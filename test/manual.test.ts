@@ -73,10 +73,10 @@ test('no page installs the unrelated npm package that is also named grapevine', 
     assert.not.match(text, /npx grapevine|npm install.* grapevine( |$)/m)
 })
 
-test('the page of benchmark results shows the saved results, which are from one commit', () => {
+test('the page of benchmark results shows the saved results, each with its commit', () => {
   const results = readSavedResults(keptPath, 'full')
   assert.ok(textOf('docs/reference/benchmarks.md').match(/^\|.*×\) \|$/gm).length > 20)
-  assert.match([...new Set(results.map(({ commit }) => commit))].join(), /^[0-9a-f]+$/)
+  for (const { commit } of results) assert.match(commit, /^[0-9a-f]+$/)
   assert.is(textOf('docs/reference/benchmarks.md'), summaryOf(results))
 })
 

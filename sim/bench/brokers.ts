@@ -12,6 +12,7 @@ export type CommandsIn = (folder: string) => Promise<BrokerCommand[]>
 
 export interface Brokers {
   ports: number[]
+  folder: string
   /** Retries `attempt` until it succeeds. See `Daemon.ready`. */
   ready(attempt: () => Promise<unknown>): Promise<void>
   /** Sums a figure over all brokers. */
@@ -30,6 +31,7 @@ export async function withBrokers<T>(commandsIn: CommandsIn, act: (brokers: Brok
     await Promise.all(daemons.map((daemon, at) => daemon.ready(() => reach(ports[at] as number))))
     return await act({
       ports,
+      folder,
       ready: (attempt) => (daemons[0] as Daemon).ready(attempt),
       total: (figure) => daemons.reduce((sum, { pid }) => sum + processUse(pid)[figure], 0),
     })

@@ -11,8 +11,8 @@ import {
   changeText,
   type Extent,
   isAlike,
-  keepWithSameCommit,
   readSavedResults,
+  renewResult,
   type SavedResult,
   savedResult,
   savedResultOf,
@@ -129,7 +129,7 @@ async function runAll(names: readonly string[], flags: Flags): Promise<void> {
   }
 }
 
-/** Writes the manual's results after each comparison, so that an interrupted run can go on with the remaining names. */
+/** Renews the manual's results one section at a time. The other sections stay as they are. */
 async function runPage(names: readonly string[], { json }: Flags): Promise<void> {
   const known = sections.map(({ name }) => name)
   if (names.some((name) => !known.includes(name))) program.error(`--page shows only ${known.join(', ')}.`)
@@ -143,7 +143,7 @@ async function runPage(names: readonly string[], { json }: Flags): Promise<void>
     if (hasFailed(result) || result.skipped.some(({ system }) => system !== 'grapevine-before')) {
       onProgress(`${result.name}: not written to the page, because a system failed or is not installed`)
       process.exitCode = 1
-    } else writeFileSync(summaryPath, summaryOf(keepWithSameCommit(keptPath, result)))
+    } else writeFileSync(summaryPath, summaryOf(renewResult(keptPath, result)))
   }
 }
 

@@ -21,15 +21,16 @@ export function processUse(pid: number): ProcessUse {
   }
 }
 
-/** The CPU time of all running descendants of this process. */
-export function childrenProcessorMs(): number {
+/** Returns a function that adds up the CPU time of the processes that descend from this one now. */
+export function processorMsOfChildren(): () => number {
   const all = readdirSync('/proc').flatMap((name) => {
     const fields = /^\d+$/.test(name) ? unlessEnded(() => statOf(Number(name))) : undefined
-    return fields === undefined ? [] : [{ pid: Number(name), parent: Number(fields[1]), ms: processorMsIn(fields) }]
+    return fields === undefined ? [] : [{ pid: Number(name), parent: Number(fields[1]) }]
   })
-  const below = (pid: number): number =>
-    all.reduce((sum, each) => (each.parent === pid ? sum + each.ms + below(each.pid) : sum), 0)
-  return below(process.pid)
+  const below = (parent: number): number[] =>
+    all.flatMap((each) => (each.parent === parent ? [each.pid, ...below(each.pid)] : []))
+  const pids = below(process.pid)
+  return () => pids.reduce((sum, pid) => sum + (unlessEnded(() => processorMsIn(statOf(pid))) ?? 0), 0)
 }
 
 function statOf(pid: number): string[] {

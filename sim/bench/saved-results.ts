@@ -93,10 +93,10 @@ export function saveResults(path: string, extent: Extent, measured: readonly Sav
   writeFileSync(path, `${JSON.stringify({ ...results, [extent]: all }, null, 2)}\n`)
 }
 
-/** Replaces the full results of the same comparison, and drops those of other commits. */
-export function keepWithSameCommit(path: string, now: SavedResult): SavedResult[] {
+/** Replaces the full result of the same comparison, whichever machine or commit it came from. */
+export function renewResult(path: string, now: SavedResult): SavedResult[] {
   const results = resultsIn(path)
-  const full = [...(results.full ?? []).filter(({ name, commit }) => name !== now.name && commit === now.commit), now]
+  const full = [...(results.full ?? []).filter(({ name }) => name !== now.name), now]
   writeFileSync(path, `${JSON.stringify({ ...results, full }, null, 2)}\n`)
   return full
 }

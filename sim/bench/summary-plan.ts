@@ -10,6 +10,8 @@ export interface Section {
   pairs: readonly Pair[]
   /** Whether the first pair gets more rounds, because its result is close to a target. */
   isClose?: boolean
+  /** The rounds of all systems, if a turn takes too long for the usual number. */
+  rounds?: number
 }
 
 const [closeRounds, otherRounds] = [5, 2]
@@ -20,7 +22,24 @@ const publishing = [
   ...beside('grapevine-log', 'jetstream-cluster'),
 ]
 
+const everyday = (name: string, heading: string, rounds: number, ...others: string[]): Section => ({
+  name,
+  heading: `Everyday load: ${heading}`,
+  pairs: beside('grapevine', ...others),
+  rounds,
+})
+
 export const sections: readonly Section[] = [
+  everyday('everyday', 'RabbitMQ clients, three servers', 3, 'rabbitmq-cluster'),
+  everyday('everyday-300', '300 queues, three servers', 3, 'rabbitmq-cluster'),
+  everyday('everyday-classic', 'classic queues, three servers', 3),
+  everyday('everyday-single', 'RabbitMQ clients, one server', 3, 'rabbitmq'),
+  everyday('everyday-kafka', 'Kafka clients, three servers', 1, 'kafka-synced'),
+  everyday('everyday-sqs', 'SQS clients, one server', 1, 'elasticmq-kept'),
+  everyday('everyday-jms', 'JMS clients, one server', 1, 'activemq'),
+  everyday('everyday-mqtt', 'MQTT clients, one server', 1, 'mosquitto'),
+  everyday('everyday-pulsar', 'Pulsar clients, one server', 1, 'pulsar'),
+  everyday('everyday-api', 'the JavaScript API, one server', 1, 'jetstream-synced'),
   { name: 'amqp', heading: 'RabbitMQ clients', pairs: beside('grapevine-amqp', 'rabbitmq-classic', 'rabbitmq') },
   {
     name: 'quorum',
@@ -87,5 +106,7 @@ export function systemsOf({ pairs }: Section): string[] {
 export function roundsOf(section: Section): Record<string, number> {
   const close: readonly string[] = (section.isClose && section.pairs[0]) || []
   const systems = [...systemsOf(section), 'grapevine-before']
-  return Object.fromEntries(systems.map((system) => [system, close.includes(system) ? closeRounds : otherRounds]))
+  return Object.fromEntries(
+    systems.map((system) => [system, section.rounds ?? (close.includes(system) ? closeRounds : otherRounds)]),
+  )
 }

@@ -7,8 +7,8 @@ import {
   changesOf,
   changeText,
   isAlike,
-  keepWithSameCommit,
   readSavedResults,
+  renewResult,
   type SavedResult,
   savedResult,
   savedResultOf,
@@ -108,17 +108,16 @@ test('what is measured anew takes the place of what was kept, and the rest stays
   assert.equal(medians(readSavedResults(path, 'quick')), ['a 5'])
 })
 
-test('the results for the manual never mix commits', ({ dir }) => {
+test('the results for the manual are renewed one section at a time', ({ dir }) => {
   const path = join(dir(), 'kept.json')
   const keep = (name, commit) => {
-    keepWithSameCommit(path, { ...savedResult(compared(name, [])), commit })
-    return readSavedResults(path, 'full').map((result) => result.name)
+    renewResult(path, { ...savedResult(compared(name, [])), commit })
+    return readSavedResults(path, 'full').map((result) => `${result.name} ${result.commit}`)
   }
   saveResults(path, 'quick', [savedResult(compared('a', []))])
   keep('a', 'old')
-  assert.equal(keep('b', 'old'), ['a', 'b'])
-  assert.equal(keep('a', 'old'), ['b', 'a'])
-  assert.equal(keep('a', 'new'), ['a'])
+  assert.equal(keep('b', 'old'), ['a old', 'b old'])
+  assert.equal(keep('a', 'new'), ['b old', 'a new'])
   assert.is(readSavedResults(path, 'quick').length, 1)
 })
 

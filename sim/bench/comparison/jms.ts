@@ -4,7 +4,7 @@ import type { Brokers } from '../brokers.ts'
 import type { Comparison, Turn } from '../compare.ts'
 import { freePort } from '../systems/daemon.ts'
 import { jarVersionIn, javaClient } from '../systems/java.ts'
-import { bothVersions, rateFigure, servedComparison, servedPeers } from './served.ts'
+import { bothVersions, rateFigure, type ServedSystems, servedComparison, servedPeers } from './served.ts'
 
 const classPath = process.env.ACTIVEMQ_CLASSPATH ?? ''
 const bytes = 1_024
@@ -14,17 +14,18 @@ const workloads = [
   { name: '10 connections', connections: 10, messages: 40_000, perTransaction: 0 },
   { name: 'transactions of 100', connections: 1, messages: 60_000, perTransaction: 100 },
 ]
-const javaArgs = (name: string) => ['-Xmx1G', '-cp', classPath, join(import.meta.dirname, `../systems/${name}.java`)]
+export const javaArgs = (name: string) => [
+  '-Xmx1G',
+  '-cp',
+  classPath,
+  join(import.meta.dirname, `../systems/${name}.java`),
+]
 
-export function jmsComparison(): Comparison<string> {
+export function jmsSystems(): ServedSystems {
   const version = jarVersionIn(classPath, 'activemq-client')
-  return servedComparison({
-    name: 'jms',
-    title: `JMS: persistent messages of ${bytes} B through one queue`,
+  return {
     client: 'activemq-client with its defaults',
     missing: version === undefined ? 'ActiveMQ (ACTIVEMQ_CLASSPATH)' : undefined,
-    figures: workloads.flatMap(({ name }) => verbs.map((verb) => rateFigure(`${verb} (${name})`))),
-    aims: [{ of: 'grapevine', figure: 'receive (10 connections)', to: 'activemq', ratio: 1 }],
     systems: {
       ...bothVersions('openwire'),
       activemq: {
@@ -35,8 +36,19 @@ export function jmsComparison(): Comparison<string> {
           return [{ port, program: 'java', args: [...javaArgs('ActiveMq'), String(port), folder] }]
         },
       },
-      'grapevine-3': servedPeers('openwire', 3),
     },
+  }
+}
+
+export function jmsComparison(): Comparison<string> {
+  const { systems, ...client } = jmsSystems()
+  return servedComparison({
+    ...client,
+    name: 'jms',
+    title: `JMS: persistent messages of ${bytes} B through one queue`,
+    figures: workloads.flatMap(({ name }) => verbs.map((verb) => rateFigure(`${verb} (${name})`))),
+    aims: [{ of: 'grapevine', figure: 'receive (10 connections)', to: 'activemq', ratio: 1 }],
+    systems: { ...systems, 'grapevine-3': servedPeers('openwire', 3) },
     measure,
   })
 }

@@ -3,7 +3,7 @@ import type { Brokers } from '../brokers.ts'
 import type { Comparison, Figure, Turn } from '../compare.ts'
 import { formatKafka, kafka } from '../systems/kafka.ts'
 import { consume, createTopic, endToEndMs, type KafkaLoad, produce } from '../systems/kafka-tools.ts'
-import { bothVersions, meanOf, rateFigure, type Served, servedComparison } from './served.ts'
+import { bothVersions, meanOf, rateFigure, type Served, type ServedSystems, servedComparison } from './served.ts'
 import { widthComparison } from './width.ts'
 
 const partitions = 3
@@ -40,11 +40,7 @@ export function partitionsComparison(): Comparison<string> {
   })
 }
 
-export function kafkaSystems(count: number): {
-  client: string
-  missing: string | undefined
-  systems: Record<string, Served>
-} {
+export function kafkaSystems(count: number): ServedSystems {
   const settings = [
     `offsets.topic.replication.factor=${count}`,
     `min.insync.replicas=${Math.floor(count / 2) + 1}`,

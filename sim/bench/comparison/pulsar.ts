@@ -4,7 +4,7 @@ import type { Brokers } from '../brokers.ts'
 import type { Comparison, Turn } from '../compare.ts'
 import { jarVersionIn, javaClient } from '../systems/java.ts'
 import { classPath, javaArgs, standalone } from '../systems/pulsar.ts'
-import { bothVersions, meanOf, rateFigure, servedComparison, servedPeers } from './served.ts'
+import { bothVersions, meanOf, rateFigure, type ServedSystems, servedComparison, servedPeers } from './served.ts'
 
 const verbs = ['publish', 'consume']
 const workloads = [
@@ -14,20 +14,27 @@ const workloads = [
 ]
 const namesOf = (verb: string) => workloads.map(({ name }) => `${verb} (${name})`)
 
-export function pulsarComparison(): Comparison<string> {
+export function pulsarSystems(): ServedSystems {
   const version = jarVersionIn(classPath, 'pulsar-broker')
-  return servedComparison({
-    name: 'pulsar',
-    title: 'Pulsar: one producer, and then four consumers of a shared subscription',
+  return {
     client: "Pulsar's Java client",
     missing: version === undefined ? 'Pulsar (PULSAR_CLASSPATH)' : undefined,
-    figures: [...verbs, ...verbs.flatMap(namesOf)].map(rateFigure),
-    aims: verbs.map((figure) => ({ of: 'grapevine', figure, to: 'pulsar', ratio: 1 })),
     systems: {
       ...bothVersions('pulsar'),
       pulsar: { durability: 'synced before it confirms', version: () => version, start: standalone },
-      'grapevine-3': servedPeers('pulsar', 3),
     },
+  }
+}
+
+export function pulsarComparison(): Comparison<string> {
+  const { systems, ...client } = pulsarSystems()
+  return servedComparison({
+    ...client,
+    name: 'pulsar',
+    title: 'Pulsar: one producer, and then four consumers of a shared subscription',
+    figures: [...verbs, ...verbs.flatMap(namesOf)].map(rateFigure),
+    aims: verbs.map((figure) => ({ of: 'grapevine', figure, to: 'pulsar', ratio: 1 })),
+    systems: { ...systems, 'grapevine-3': servedPeers('pulsar', 3) },
     measure,
   })
 }

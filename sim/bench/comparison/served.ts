@@ -11,11 +11,14 @@ export interface Served extends Omit<About, 'client'> {
   start: CommandsIn
 }
 
-export interface ServedOptions extends Pick<Comparison<string>, 'name' | 'title' | 'figures' | 'aims'> {
+export interface ServedSystems {
   client: string
   /** What the client needs, if that is not installed. */
   missing?: string | undefined
   systems: Record<string, Served>
+}
+
+export interface ServedOptions extends ServedSystems, Pick<Comparison<string>, 'name' | 'title' | 'figures' | 'aims'> {
   measure(brokers: Brokers): Promise<Turn['figures']>
 }
 
@@ -45,13 +48,17 @@ export function bothVersions(protocol: string, count = 1): Record<string, Served
   }
 }
 
+/** Marks a system as not installed if its client is `missing`. */
+export function lacking(missing: string | undefined): Partial<About> {
+  return missing === undefined ? {} : { needs: missing, version: () => undefined }
+}
+
 export function servedComparison({ client, missing, systems, measure, ...rest }: ServedOptions): Comparison<string> {
-  const lacking = missing === undefined ? {} : { needs: missing, version: () => undefined }
   return {
     ...rest,
     figures: [...rest.figures, memory],
     systems: Object.keys(systems),
-    about: (name) => ({ ...(systems[name] as Served), client, ...lacking }),
+    about: (name) => ({ ...(systems[name] as Served), client, ...lacking(missing) }),
     // Each turn has new servers, so an earlier turn would warm up nothing.
     isCold: true,
     turn: (name) =>

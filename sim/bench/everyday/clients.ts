@@ -1,8 +1,13 @@
-/** One service of `load.ts` for each protocol. Both systems of a comparison get the same client. */
+/** One service of `load.ts` for each protocol. Both systems get the same client, unless they share no protocol. */
+import { readFileSync } from 'node:fs'
 import { Socket } from 'node:net'
+import { join } from 'node:path'
+import { AckPolicy, jetstream, jetstreamManager, RetentionPolicy } from '@nats-io/jetstream'
+import { connect as connectNats } from '@nats-io/transport-node'
 import { connect } from 'amqplib'
 import { Kafka, logLevel } from 'kafkajs'
 import { connectAsync } from 'mqtt'
+import { connectPeer } from '../../../node/index.ts'
 import type { QueueType } from '../systems/rabbitmq.ts'
 import { type Received, Requests } from '../systems/sqs-client.ts'
 import type { OpenService } from './load.ts'
@@ -91,4 +96,38 @@ export const kafkaService: OpenService = async ({ name: topic, ports, servers, o
     send: (value) => producer.send({ topic, messages: [{ value }] }),
     close: () => Promise.all([producer.disconnect(), consumer.disconnect()]),
   }
+}
+
+/** Needs a single server, whose token it reads. */
+export const apiService: OpenService = async ({ name, ports, folder, onMessage, onError }) => {
+  const token = readFileSync(join(folder, 'peer-0', 'token'), 'utf8').trim()
+  const open = (port: number) => connectPeer({ api: `127.0.0.1:${port}`, token })
+  const [sender, worker] = [await open(ports.sender), await open(ports.worker)]
+  const [queue, records] = [sender.queue<string>(name), worker.queue<string>(name).consume({ concurrency: prefetch })]
+  const work = async () => {
+    for await (const record of records) {
+      onMessage(record.value)
+      record.ack().catch(onError)
+    }
+  }
+  work().catch(onError)
+  await worker.queue(name).stats()
+  return { send: (text) => queue.send(text), close: () => Promise.all([sender.close(), worker.close()]) }
+}
+
+export const jetStreamService: OpenService = async ({ name, ports, onMessage, onError }) => {
+  const open = (port: number) => connectNats({ servers: `127.0.0.1:${port}`, reconnect: false })
+  const [sender, worker] = [await open(ports.sender), await open(ports.worker)]
+  const [manager, stream] = [await jetstreamManager(sender), jetstream(sender)]
+  await manager.streams.add({ name, subjects: [name], retention: RetentionPolicy.Workqueue })
+  await manager.consumers.add(name, { durable_name: name, ack_policy: AckPolicy.Explicit })
+  const messages = await (await jetstream(worker).consumers.get(name, name)).consume({ max_messages: prefetch })
+  const work = async () => {
+    for await (const message of messages) {
+      onMessage(message.string())
+      message.ackAck().catch(onError)
+    }
+  }
+  work().catch(onError)
+  return { send: (text) => stream.publish(name, text), close: () => Promise.all([sender.close(), worker.close()]) }
 }

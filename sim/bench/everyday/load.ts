@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../../real/chaos/until.ts'
 import type { Figure, Turn } from '../compare.ts'
-import { childrenProcessorMs } from '../process-use.ts'
+import { processorMsOfChildren } from '../process-use.ts'
 import { medianOf } from '../rounds.ts'
 
 export interface Service {
@@ -16,6 +16,8 @@ export interface Place {
   /** The worker is on the server after that of the sender. */
   ports: { sender: number; worker: number }
   servers: number
+  /** Holds the servers' data directories. */
+  folder: string
   onMessage(text: string): void
   onError(error: unknown): void
 }
@@ -43,8 +45,14 @@ export const figures: readonly Figure[] = [
   lessMs('setup', 0),
 ]
 
-/** The servers must be the only children of this process. */
-export async function measure(open: OpenService, ports: readonly number[], count: number): Promise<Turn> {
+export interface Servers {
+  ports: readonly number[]
+  folder: string
+}
+
+/** When this is called, the servers must be the only children of this process. */
+export async function measure(open: OpenService, { ports, folder }: Servers, count: number): Promise<Turn> {
+  const serversMs = processorMsOfChildren()
   const services: Service[] = []
   const errors: unknown[] = []
   let latencies: number[] = []
@@ -53,11 +61,11 @@ export async function measure(open: OpenService, ports: readonly number[], count
   const run = async (perSecond: number, forSeconds: number) => {
     latencies = []
     let sent = 0
-    const [cpuBefore, began] = [childrenProcessorMs(), performance.now()]
+    const [cpuBefore, began] = [serversMs(), performance.now()]
     const keepSending = async ({ send }: Service) => {
       for (;;) {
         if (Number.isFinite(perSecond)) await sleep((Math.random() * 2_000 * count) / perSecond)
-        if (performance.now() > began + 1_000 * forSeconds) return
+        if (performance.now() > began + 1_000 * forSeconds || errors.length > 0) return
         await send(String(performance.now()).padEnd(bytes))
         sent++
       }
@@ -65,7 +73,7 @@ export async function measure(open: OpenService, ports: readonly number[], count
     await Promise.all(services.map(keepSending))
     await until(() => latencies.length >= sent || errors.length > 0, patienceMs, 'all messages arrive')
     if (errors.length > 0) throw errors[0]
-    const [rate, cpuMs] = [(1_000 * sent) / (performance.now() - began), (childrenProcessorMs() - cpuBefore) / sent]
+    const [rate, cpuMs] = [(1_000 * sent) / (performance.now() - began), (serversMs() - cpuBefore) / sent]
     return { rate, cpuMs, latencyMs: medianOf(latencies) }
   }
 
@@ -77,6 +85,7 @@ export async function measure(open: OpenService, ports: readonly number[], count
           name: `service-${at}`,
           ports: { sender: portOf(at), worker: portOf(at + 1) },
           servers: ports.length,
+          folder,
           onMessage: (text) => latencies.push(performance.now() - Number(text)),
           onError: (error) => errors.push(error),
         }),

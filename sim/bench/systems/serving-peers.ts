@@ -29,7 +29,7 @@ export async function servingPeers(
       ...['--mesh', mesh, '--no-discovery', '--listen', addresses[i] as string],
       ...addresses.slice(0, i).flatMap((address) => ['--join', address]),
       ...(count > 1 ? ['--expect-peers', String(count)] : []),
-      ...['--serve', `${protocol}=127.0.0.1:${port}`],
+      ...(protocol === 'api' ? ['--api', `127.0.0.1:${port}`] : ['--serve', `${protocol}=127.0.0.1:${port}`]),
       ...(protocol === 'kafka' ? ['--kafka-advertise', '127.0.0.1'] : []),
     ]
     return { port, program: process.execPath, args }
