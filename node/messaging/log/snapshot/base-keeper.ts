@@ -17,7 +17,7 @@ import type { StorageTime } from '../state/storage-times.ts'
 import type { StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage } from '../transport/message.ts'
 import { type Base, type BaseState, decodeBase, encodeBase, isBaseElected, openingOf } from './base.ts'
-import { BaseMove } from './base-move.ts'
+import { BaseMove, type Mark } from './base-move.ts'
 import { type BaseFiles, type BaseWriter, type KeptRange, StoredBase } from './stored-base.ts'
 
 export interface BaseKeeperOptions
@@ -50,11 +50,16 @@ interface Fetching {
   isJson?: boolean
 }
 
+/** The leader's removal reaches the replicas a few seconds after the acknowledgements. */
+const marksMax = 4
+
 export class BaseKeeper {
   readonly #options: BaseKeeperOptions
   readonly #stored: StoredBase
   #base: BaseState | undefined
   #fetching: Fetching | undefined
+  /** The committed states of a queue at the latest calls of `removeFrom`, which save reading its batches again. */
+  #marks: { of: StoredChain; mark: Mark }[] = []
   #tries = 0
   /** When a replica may last have needed the previous snapshot. Undefined once that snapshot is deleted. */
   #formerUsedAt: number | undefined = 0
@@ -117,7 +122,16 @@ export class BaseKeeper {
 
   /** Frees the disk space of the records that the leader has marked as removed. Only whole segments can be deleted. */
   removeFrom(stored: StoredChain, rule: RetentionRule, now: number): void {
+    this.#mark(stored)
     if (this.#fetching?.writer === undefined) this.#work(() => this.#remove(stored, rule, now))
+  }
+
+  #mark(stored: StoredChain): void {
+    const { committed, base } = stored.chain
+    const marks = this.#marks.filter(({ of, mark }) => of === stored && isLater(mark.position, base))
+    const isNew = this.#options.finishedIn !== undefined && isLater(committed, marks.at(-1)?.mark.position ?? base)
+    const mark = isNew && !stored.hasBlocks ? stored.committedState() : undefined
+    this.#marks = mark === undefined ? marks : [...marks.slice(1 - marksMax), { of: stored, mark }]
   }
 
   /**
@@ -197,7 +211,9 @@ export class BaseKeeper {
     const { removal } = contents
     const breathe = () => clock.breathe()
     const finished = this.#options.finishedIn?.(stored)
-    const move = new BaseMove({ finished, topic, base: this.#base, chain, producers, log, removal, to, breathe })
+    const isOnTheWay = ({ position }: Mark) => !isLater(position, to) && !chain.isDiscarded(position)
+    const mark = this.#marks.findLast((each) => isOnTheWay(each.mark))?.mark
+    const move = new BaseMove({ finished, topic, base: this.#base, mark, chain, producers, log, removal, to, breathe })
     const state = await move.state()
     if (state === undefined) return
     const writer = await this.#stored.write()

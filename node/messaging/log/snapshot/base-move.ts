@@ -6,7 +6,7 @@ import type { FeedId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import { recordsToKeep } from '../../../base/wire/pulsar-kept.ts'
 import type { Opening } from '../consensus/opening.ts'
-import { beginning, type Position } from '../consensus/position.ts'
+import { beginning, isLater, type Position } from '../consensus/position.ts'
 import type { Removal } from '../state/batch-notes.ts'
 import { exactRecordOf } from '../state/block-part.ts'
 import type { Chain } from '../state/chain.ts'
@@ -22,11 +22,15 @@ export interface Finished {
   isDone(offset: number): boolean
 }
 
+export type Mark = Pick<BaseState, 'position' | 'offset' | 'removal' | 'known' | 'registers'>
+
 export interface BaseMoveOptions {
   /** For a queue. Replicas may know of different acknowledgements, but all of them keep every unfinished record. */
   readonly finished?: Finished | undefined
   readonly topic: TopicName
   readonly base: BaseState | undefined
+  /** For a queue, a state between `base` and `to`. Only the later batches are then read. */
+  readonly mark?: Mark | undefined
   readonly chain: Chain
   /** The partition's current producers, which know the aborted transactions. */
   readonly producers: Producers
@@ -38,9 +42,8 @@ export interface BaseMoveOptions {
   breathe(): Promise<void> | undefined
 }
 
-interface Step {
+interface Step extends Position {
   readonly feed: FeedId
-  readonly seq: number
   readonly opening: Opening | undefined
 }
 
@@ -65,7 +68,7 @@ export class BaseMove {
     const { chain, base, to } = options
     this.#times = new StorageTimes(base?.storageTimes)
     this.#steps = chain.between(base?.position ?? beginning, to).map(({ term, seq }) => {
-      return { feed: chain.feed(term) as FeedId, seq, opening: seq === 1 ? chain.opening(term) : undefined }
+      return { feed: chain.feed(term) as FeedId, term, seq, opening: seq === 1 ? chain.opening(term) : undefined }
     })
   }
 
@@ -74,14 +77,17 @@ export class BaseMove {
    * Returns undefined if a batch is damaged. The caller can try again after the batch is repaired.
    */
   async state(): Promise<BaseState | undefined> {
-    const { topic, base, log, removal, to, breathe } = this.#options
-    const contents = new Contents(limits.logPublishersMax, base && { ...base, keys: noKeys })
-    const registers = new Map(base?.registers.map((register) => [register.name, register]))
+    const { topic, base, mark, log, removal, to, breathe } = this.#options
+    const from = mark ?? base
+    const contents = new Contents(limits.logPublishersMax, from && { ...from, keys: noKeys })
+    const registers = new Map(from?.registers.map((register) => [register.name, register]))
     const producers = new Producers(base?.producers)
     this.#hasBlocks = base?.producers !== undefined
     let openings = base?.openings ?? []
-    for (const { feed, seq, opening } of this.#steps) {
+    for (const step of this.#steps) {
+      const { feed, seq, opening } = step
       if (opening !== undefined) openings = withOpening(topic, openings, opening)
+      if (mark !== undefined && !isLater(step, mark.position)) continue
       const batch = await log.read(feed, seq)
       const described = batch && describe(batch, false)
       if (batch === undefined || described === undefined) return undefined

@@ -144,19 +144,12 @@ export class StoredChain {
     return this.#bytesSinceCheckpoint
   }
 
-  /**
-   * Returns the committed state, and resets `bytesSinceCheckpoint`. Returns undefined if the state does not qualify for
-   * a checkpoint.
-   */
-  checkpoint(): Checkpoint | undefined {
+  /** Returns undefined unless the state is what reading the committed batches again would give. */
+  committedState(): Checkpoint['state'] | undefined {
     const { chain, contents, producers } = this
     const { committed: position, committedEnd: offset } = chain
-    this.#bytesSinceCheckpoint = 0
     if (this.#hasDiscarded || position.term === 0 || chain.isDiscarded(position)) return undefined
-    const keys = contents.committedKeys(chain.endOf(chain.base))
-    if (keys === undefined) return undefined
-    const openKeys = [...this.#openKeys].map(([producer, open]) => [producer, [...open]] as const)
-    const state = {
+    return {
       position,
       feed: chain.feed(position.term) as FeedId,
       offset,
@@ -165,6 +158,20 @@ export class StoredChain {
       registers: this.registers.committedChanges(),
       ...(this.hasBlocks && { producers: producers.base }),
     }
+  }
+
+  /**
+   * Returns the committed state, and resets `bytesSinceCheckpoint`. Returns undefined if the state does not qualify for
+   * a checkpoint.
+   */
+  checkpoint(): Checkpoint | undefined {
+    const { chain, contents, producers } = this
+    this.#bytesSinceCheckpoint = 0
+    const state = this.committedState()
+    if (state === undefined) return undefined
+    const keys = contents.committedKeys(chain.endOf(chain.base))
+    if (keys === undefined) return undefined
+    const openKeys = [...this.#openKeys].map(([producer, open]) => [producer, [...open]] as const)
     return {
       state,
       feeds: chain.committedFeeds(),
@@ -244,14 +251,8 @@ export class StoredChain {
   async read(): Promise<void> {
     const { log, breathe } = this.#options
     let lacksRemoved = false
-    // A hole is a range of batches lost to disk damage. Reverse the list, so that the map ends up with the first hole
-    // of each feed.
-    const holes = new Map(
-      log
-        .holes()
-        .map((hole): [FeedId, number] => [hole.feed, hole.first])
-        .reverse(),
-    )
+    // A hole is a range of batches lost to disk damage. Those of one feed are in order.
+    const holes = log.holes()
     for (const [feed, { last }] of log.feeds) {
       if (this.#ignoredFeeds.has(feed)) continue
       const term = this.#terms.get(feed)
@@ -261,7 +262,7 @@ export class StoredChain {
         if (first <= last && (await this.#isAhead(feed, first))) lacksRemoved = true
         continue
       }
-      const end = Math.min(last, (holes.get(feed) ?? Number.POSITIVE_INFINITY) - 1)
+      const end = Math.min(last, (holes.find((hole) => hole.feed === feed)?.first ?? Number.POSITIVE_INFINITY) - 1)
       for (let seq = next; seq <= end; seq++) {
         // Try the in-memory copy first to avoid an await, so that a voter acknowledges a new batch without delay.
         const batch = log.recent(feed, seq) ?? (await log.read(feed, seq))
@@ -305,7 +306,7 @@ export class StoredChain {
   /** Adds the next batch of a feed to the chain. Returns false if the batch cannot be part of the log. */
   #add(batch: Batch): boolean {
     const { feed, fields } = batch.head
-    const id = `${feed}:${fields.seq}`
+    const id = this.#own.size === 0 ? '' : `${feed}:${fields.seq}`
     const { notes, keys, blocks } = this.#own.get(id) ?? describe(batch, this.hasKeyIndex) ?? {}
     this.#own.delete(id)
     if (notes === undefined || (fields.seq === 1) !== (notes.opening !== undefined)) {
@@ -363,7 +364,7 @@ export class StoredChain {
       const batch = this.#uncommitted.get(`${term}:${seq}`)
       if (batch === undefined) continue
       contents.addBatch(batch)
-      for (const block of placed(batch.blocks, batch.offset)) this.#commitBlock(block)
+      if (batch.blocks !== undefined) for (const block of placed(batch.blocks, batch.offset)) this.#commitBlock(block)
       if (batch.span > 0) this.times.add(batch.offset, batch.offset + batch.span, batch.timeMax)
       contents.settleRemoval(batch.removal)
       registers.commit(batch.changes)
