@@ -103,7 +103,10 @@ export function openHead(bytes: Uint8Array): SignedHead {
   const known = knownFeed(head)
   const wrong = wrongWith(head, known !== undefined)
   if (wrong !== undefined) throw new WireError(wrong)
-  const { id, peer } = known ?? newFeed(head)
+  const { id, peer, topic, author } = known ?? newFeed(head)
+  // The heads of a feed share these, and a map finds a string fastest that it has seen before.
+  head.topic = topic
+  head.author = author
   return { fields: head, bytes: own, hash: sha256(own), feed: id, author: peer }
 }
 

@@ -44,7 +44,8 @@ export class MessageWriter {
 
 /** One parsed message. Byte fields are views of the input. The constructor and the methods throw `WireError`. */
 export class MessageReader {
-  readonly #fields = new Map<number, (number | Uint8Array)[]>()
+  /** Each field's number, followed by its value. For most messages, a map would cost more than a search. */
+  readonly #fields: (number | Uint8Array)[] = []
 
   constructor(bytes: Uint8Array) {
     try {
@@ -52,8 +53,8 @@ export class MessageReader {
       while (input.pos < input.len) {
         const tag = input.uint32()
         const wireType = tag & 7
-        if (wireType === varint) this.#add(tag >>> 3, readVarint(input))
-        else if (wireType === delimited) this.#add(tag >>> 3, input.bytes())
+        if (wireType === varint) this.#fields.push(tag >>> 3, readVarint(input))
+        else if (wireType === delimited) this.#fields.push(tag >>> 3, input.bytes())
         else input.skipType(wireType)
       }
     } catch (cause) {
@@ -64,12 +65,15 @@ export class MessageReader {
   /** The lowest field number in the message. It identifies a oneof's case, as later versions add only higher fields. */
   get first(): number | undefined {
     let first: number | undefined
-    for (const field of this.#fields.keys()) if (first === undefined || field < first) first = field
+    for (let at = 0; at < this.#fields.length; at += 2) {
+      const field = this.#fields[at] as number
+      if (first === undefined || field < first) first = field
+    }
     return first
   }
 
   int(field: number): number {
-    const value = this.#fields.get(field)?.[0] ?? 0
+    const value = this.#valueOf(field) ?? 0
     if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0)
       throw new WireError(`field ${field} is not a whole number`)
     return value
@@ -80,11 +84,11 @@ export class MessageReader {
   }
 
   has(field: number): boolean {
-    return this.#fields.has(field)
+    return this.#valueOf(field) !== undefined
   }
 
   bytes(field: number, length?: number): Uint8Array {
-    const value = this.#fields.get(field)?.[0] ?? empty
+    const value = this.#valueOf(field) ?? empty
     if (typeof value === 'number') throw new WireError(`field ${field} is not bytes`)
     if (length !== undefined && value.length !== length) throw new WireError(`field ${field} is not ${length} bytes`)
     return value
@@ -99,17 +103,20 @@ export class MessageReader {
   }
 
   all(field: number): Uint8Array[] {
-    const values = this.#fields.get(field) ?? []
-    return values.map((value) => {
+    const [fields, values] = [this.#fields, [] as Uint8Array[]]
+    for (let at = 0; at < fields.length; at += 2) {
+      if (fields[at] !== field) continue
+      const value = fields[at + 1] as number | Uint8Array
       if (typeof value === 'number') throw new WireError(`field ${field} is not bytes`)
-      return value
-    })
+      values.push(value)
+    }
+    return values
   }
 
-  #add(field: number, value: number | Uint8Array): void {
-    const values = this.#fields.get(field)
-    if (values === undefined) this.#fields.set(field, [value])
-    else values.push(value)
+  #valueOf(field: number): number | Uint8Array | undefined {
+    const fields = this.#fields
+    for (let at = 0; at < fields.length; at += 2) if (fields[at] === field) return fields[at + 1]
+    return undefined
   }
 }
 

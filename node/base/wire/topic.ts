@@ -5,6 +5,7 @@ import { limits } from '../limits.ts'
 import type { TopicName } from '../types.ts'
 import { WireError } from './error.ts'
 import { shown } from './given.ts'
+import { memoized } from './maps.ts'
 
 /** No level may be empty, so a topic's directory is never named `.` or `..`. */
 const shape = /^\$?[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)*$/
@@ -19,10 +20,10 @@ export function parseTopic(name: string, options: { own?: boolean } = {}): Topic
 }
 
 /** Validates a name from another peer. The `WireError` omits the untrusted name, since it may reach a terminal. */
-export function readTopic(name: string): TopicName {
+export const readTopic: (name: string) => TopicName = memoized((name) => {
   if (isTopicName(name)) return name
   throw new WireError('not a topic name')
-}
+})
 
 export function isTopicName(name: string): name is TopicName {
   return wrongWith(name, true) === undefined

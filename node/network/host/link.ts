@@ -12,9 +12,10 @@ import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
 import { readWithBackpressure } from './backpressure.ts'
 import { atEndOfTurn } from './frame-joining.ts'
+import { type FrameBytes, OversizeFrame, splitFrames } from './frame-splitting.ts'
 import type { Host } from './host.ts'
 
-export type FrameBytes = Uint8Array | Uint8ArrayList
+export type { FrameBytes }
 
 export interface Link {
   readonly peer: PeerId
@@ -211,20 +212,20 @@ export class StreamLink implements Link {
 
   async #read(source: AsyncIterable<Uint8Array | Uint8ArrayList>): Promise<void> {
     try {
-      await pipe(
-        source,
-        (bytes) => lp.decode(bytes, { maxDataLength: limits.frameBytesMax, maxLengthLength: 4 }),
-        async (frames) => {
-          for await (const frame of frames) {
+      await pipe(source, splitFrames, async (chunks) => {
+        for await (const frames of chunks)
+          for (const frame of frames) {
             if (this.#state === 'closed') return
             const working = this.#handler.onFrame(this, frame)
             if (working !== undefined) await working
           }
-        },
-      )
+      })
       this.end('closed by the other side')
     } catch (error) {
-      this.end(error instanceof Error ? error.message : String(error), isOversize(error) ? 'oversize' : undefined)
+      this.end(
+        error instanceof Error ? error.message : String(error),
+        error instanceof OversizeFrame ? 'oversize' : undefined,
+      )
     }
   }
 
@@ -293,11 +294,4 @@ export class StreamLink implements Link {
     this.#onEnd(this)
     this.#handler.onClose(this, reason, fault)
   }
-}
-
-/** These errors are matched by name, because it-length-prefixed does not export their classes. */
-const oversizeNames = ['InvalidDataLengthError', 'InvalidDataLengthLengthError']
-
-function isOversize(error: unknown): boolean {
-  return error instanceof Error && oversizeNames.includes(error.name)
 }

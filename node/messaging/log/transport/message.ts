@@ -264,6 +264,8 @@ function bodyOf(message: LogMessage): Uint8Array {
   }
 }
 
+const messageKinds = Object.entries(kinds).filter(([type]) => type !== 'beat')
+
 /** Returns undefined for a message that this version does not know. Throws `WireError`. */
 export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
   const frame = new MessageReader(bytes)
@@ -284,8 +286,8 @@ export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
     const piece = new MessageReader(frame.bytes(pieceField))
     return { type: 'piece', bytes: piece.bytes(1), isLast: piece.bool(2) }
   }
-  for (const [type, field] of Object.entries(kinds)) {
-    if (!frame.has(field) || type === 'beat') continue
+  for (const [type, field] of messageKinds) {
+    if (!frame.has(field)) continue
     const message = decoders[type as LogMessage['type']](new MessageReader(frame.bytes(field)))
     return { type: 'message', partition: readTopic(frame.text(topicField)), message }
   }
