@@ -120,7 +120,7 @@ export const hostLimits = {
   logLinesMs: 60 * second,
   /** Only this many records at the start of each batch get `hop` spans. */
   tracedPerBatchMax: 100,
-  /** Batches for which the peer remembers which friend delivered them, at 200 B each. */
+  /** The peer remembers which friend delivered at least half as many batches, at 200 B each. */
   travelBatchesMax: 20_000,
   /** The maximum number of answers to one survey. Further answers are dropped. */
   surveyAnswersMax: 2_000,

@@ -15,6 +15,7 @@ import { Listeners } from '../../base/listeners.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { CodecName, PeerId, TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { isLogTopic } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { StoredSettings } from '../../cluster/registry/topics.ts'
@@ -66,8 +67,8 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   readonly friends: LogsOptions['friends']
   readonly replicas: Replicas
   readonly entries: LogEntries
-  /** The appenders that are waiting for responses, keyed by publisher id. */
-  readonly appenders = new Map<string, { topic: TopicName; appender: Appender }>()
+  /** The appenders that are waiting for responses, by partition and publisher id. */
+  readonly appenders = new Map<TopicName, Map<string, Appender>>()
   readonly #listeners = new Listeners<TopicName>()
   readonly #leaderListeners = new Listeners<TopicName>()
   readonly authority = new Authority(this)
@@ -91,7 +92,8 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   readonly run: number
   /** The periodic timer. It starts on first use, so that a peer without logs runs no timer. */
   #ticking: Timer | undefined
-  #folder = ''
+  /** Undefined until the id of the data directory is read. */
+  #me: ReplicaId | undefined
   remotes: Remotes | undefined
 
   constructor(options: LogsOptions) {
@@ -137,11 +139,12 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   /** Starts the log protocol, and reopens every partition for which this peer has saved election state. */
   async start(): Promise<void> {
     const { host, store, isMemory, random, friends, roundTrips, onMisbehaved } = this.#options
-    this.#folder = await folderIdOf(store.state, random)
+    const folder = await folderIdOf(store.state, random)
+    this.#me = replicaIdOf(this.#options.host.id, folder)
     await this.replicas.ageClock.resume(store.state)
     this.remotes = new Remotes({
       host,
-      folder: this.#folder,
+      folder,
       hasDisk: !isMemory,
       run: this.run,
       roundTrips,
@@ -155,7 +158,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   }
 
   get me(): ReplicaId {
-    return replicaIdOf(this.#options.host.id, this.#folder)
+    return this.#me ?? replicaIdOf(this.#options.host.id, '')
   }
 
   create(name: TopicName, options: CheckedLogOptions): Promise<LogEntry & { isNew: boolean }> {
@@ -275,7 +278,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       hasBlocks,
       send: (append) => {
         if (this.isClosed) appender.close(closedError())
-        this.appenders.set(publisher, { topic, appender })
+        getOrAdd(this.appenders, topic, () => new Map()).set(publisher, appender)
         this.beginTicking()
         return this.#send(topic, { ...append, hasBlocks }, appender)
       },
@@ -332,7 +335,8 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     const isOfLog = (topic: TopicName) => topic.split('.')[1] === id
     if (this.entries.find(name) === undefined) this.naming.forget(name)
     const error = new GrapevineError('NoLog', `log ${name} was deleted`, { log: name })
-    for (const { topic, appender } of this.appenders.values()) if (isOfLog(topic)) appender.close(error)
+    for (const [topic, some] of this.appenders)
+      if (isOfLog(topic)) for (const appender of some.values()) appender.close(error)
     this.calls.fail(isOfLog, error)
     this.blocks.forget(isOfLog)
     this.replicas.forget(isOfLog)
@@ -365,7 +369,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     this.leaders.close()
     this.registers.requests.close(closedError())
     this.calls.close()
-    for (const { appender } of this.appenders.values()) appender.close(closedError())
+    for (const some of this.appenders.values()) for (const appender of some.values()) appender.close(closedError())
     await this.replicas.close()
     for (const topic of this.#listeners.byKey.keys()) this.changed(topic)
     await this.remotes?.close()
@@ -382,17 +386,22 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   #tick(): void {
     this.replicas.tick()
     this.#shedding.tick()
-    for (const [publisher, { topic, appender }] of this.appenders) {
-      if (appender.pending === 0) this.appenders.delete(publisher)
+    for (const [topic, some] of this.appenders) this.#tickAppenders(topic, some)
+    this.registers.requests.tick()
+    this.calls.tick()
+    this.authority.look()
+    this.hooks.tick()
+  }
+
+  #tickAppenders(topic: TopicName, appenders: Map<string, Appender>): void {
+    for (const [publisher, appender] of appenders) {
+      if (appender.pending === 0) appenders.delete(publisher)
       else appender.tick()
       // A peer without a replica learns of a new leader only by asking, and the old leader may still be reachable.
       if (appender.isOverdue) this.leaders.seek(topic)
       else if (appender.hasSentAll) this.findLeader(topic)
     }
-    this.registers.requests.tick()
-    this.calls.tick()
-    this.authority.look()
-    this.hooks.tick()
+    if (appenders.size === 0) this.appenders.delete(topic)
   }
 
   /**
@@ -413,8 +422,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     if (isNew) this.calls.onLeader(topic)
     if (isNew || partition === undefined) this.hooks.onLeader(topic)
     if (isNew) this.#leaderListeners.call(topic)
-    for (const { topic: its, appender } of this.appenders.values()) {
-      if (its !== topic) continue
+    for (const appender of this.appenders.get(topic)?.values() ?? []) {
       if (isNew) appender.onLeader()
       else appender.onCommit()
     }

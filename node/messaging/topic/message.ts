@@ -128,9 +128,13 @@ let openedBytes = 0
  */
 const views = new WeakMap<Batch, RecordBatch>()
 const viewedBytesMin = 64 * 1024
+const uncachedRecordsMax = 2
 
 export function recordsOf(batch: Batch): RecordBatch | undefined {
-  const isView = batch.head.fields.compression === 'none' && batch.body.length >= viewedBytesMin
+  const isPlain = batch.head.fields.compression === 'none'
+  // Decoding such a batch again costs less than keeping it.
+  if (isPlain && batch.head.fields.count <= uncachedRecordsMax) return openBatch(batch)
+  const isView = isPlain && batch.body.length >= viewedBytesMin
   const known = (isView ? views : opened).get(batch)
   if (known !== undefined) return known
   const records = openBatch(batch)

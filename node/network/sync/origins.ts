@@ -2,7 +2,6 @@
 import { limits } from '../../base/limits.ts'
 import type { FeedId, PeerId } from '../../base/types.ts'
 import type { Batch } from '../../base/wire/head.ts'
-import { setBounded } from '../../base/wire/maps.ts'
 
 export interface Arrived {
   from: PeerId
@@ -19,11 +18,14 @@ export interface BroughtBatches {
 const nothing: BroughtBatches = { batches: 0, records: 0 }
 
 export class BatchOrigins {
-  readonly #arrived = new Map<string, Arrived>()
+  /** Dropping half of the entries at once is much cheaper than dropping one for each batch. */
+  #arrived = new Map<string, Arrived>()
+  #older = new Map<string, Arrived>()
   readonly #brought = new Map<PeerId, BroughtBatches>()
 
   note({ head }: Batch, from: PeerId, at: number): void {
-    setBounded(this.#arrived, keyOf(head.feed, head.fields.seq), { from, at }, limits.travelBatchesMax)
+    if (2 * this.#arrived.size >= limits.travelBatchesMax) [this.#older, this.#arrived] = [this.#arrived, new Map()]
+    this.#arrived.set(keyOf(head.feed, head.fields.seq), { from, at })
     const before = this.#brought.get(from)
     // The sender is no longer linked, or the batch came by gossip from a peer that is not a friend.
     if (before === undefined) return
@@ -31,7 +33,7 @@ export class BatchOrigins {
   }
 
   arrived(feed: FeedId, seq: number): Arrived | undefined {
-    return this.#arrived.get(keyOf(feed, seq))
+    return this.#arrived.get(keyOf(feed, seq)) ?? this.#older.get(keyOf(feed, seq))
   }
 
   brought(from: PeerId): BroughtBatches {

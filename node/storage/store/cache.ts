@@ -33,6 +33,11 @@ export class BatchCache {
     return `${this.#prefixes++}/`
   }
 
+  /** Like `get`, but does not count as a use. */
+  peek(key: string): Batch | undefined {
+    return this.#recent.peek(key) ?? this.#older.peek(key)
+  }
+
   get(key: string): Batch | undefined {
     const batch = this.#recent.take(key) ?? this.#older.take(key)
     if (batch !== undefined) this.#recent.add(key, batch)
@@ -67,6 +72,10 @@ class Generation {
   add(key: string, batch: Batch): void {
     this.#batches.set(key, batch)
     this.bytes += sizeOf(batch)
+  }
+
+  peek(key: string): Batch | undefined {
+    return this.#batches.get(key)
   }
 
   take(key: string): Batch | undefined {

@@ -30,7 +30,8 @@ export class OpenFiles {
 
   async use<T>(path: string, act: (file: DiskFile) => Promise<T>): Promise<T> {
     const entry = this.#open.get(path) ?? this.#begin(path)
-    this.#open.delete(path)
+    // Only the order of eviction depends on the order of the map.
+    if (2 * this.#open.size > this.#max) this.#open.delete(path)
     this.#open.set(path, entry)
     entry.users++
     entry.wasUsed = true

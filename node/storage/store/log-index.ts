@@ -296,6 +296,7 @@ export class LogIndex {
 
   holes(): Hole[] {
     const holes: Hole[] = []
+    if (!this.hasHoles) return holes
     for (const held of this.feeds.values())
       for (const hole of held.holes()) {
         if (holes.push(hole) === limits.holesMax) return holes

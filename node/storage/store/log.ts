@@ -157,7 +157,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
       const last =
         (newest.get(head.feed) ?? this.newestPending(head.feed))?.head.fields.seq ?? this.feeds.get(head.feed)?.last
       const { seq } = head.fields
-      assert(last === undefined || seq > last, `batch ${seq} of feed ${head.feed} does not follow ${last}`)
+      if (last !== undefined && seq <= last) assert.fail(`batch ${seq} of feed ${head.feed} does not follow ${last}`)
       newest.set(head.feed, batch)
     }
     if (batches.length === 0) return
@@ -491,21 +491,20 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
 
   async write(batches: readonly Batch[], isSynced: boolean): Promise<void> {
     const starts = this.#newStarts(batches)
-    if (starts.size > 0)
+    if (starts !== undefined)
       await this.#feedState.setStarts(starts).catch((error) => {
         throw storageError(error, 'state')
       })
     const checksum = this.#parts.disk.isMemory !== true
-    // A disk in memory keeps the pieces, and would keep Node's whole buffer pool with them.
-    const headers = (checksum ? Buffer.allocUnsafe : Buffer.alloc)(batches.length * frameHeaderBytes)
     const pieces: Uint8Array[] = []
-    let offset = this.endOffset
-    for (const [i, batch] of batches.entries()) {
-      const into = headers.subarray(i * frameHeaderBytes, (i + 1) * frameHeaderBytes)
+    let [offset, bytes] = [this.endOffset, 0]
+    for (const batch of batches) {
+      // A disk in memory keeps the pieces, and would keep Node's whole buffer pool with them.
+      const into = (checksum ? Buffer.allocUnsafe : Buffer.alloc)(frameHeaderBytes)
       pieces.push(...frameOf(batch, offset, { into, checksum }))
       offset += batch.head.fields.count
+      bytes += frameBytes(batch)
     }
-    const bytes = batches.reduce((sum, batch) => sum + frameBytes(batch), 0)
     const write = () => this.#tail.write(pieces, bytes, isSynced)
     let { segment, position } = await this.#parts.space.write(this.topic, batches, bytes, write)
     const finished = this.#logIndex.segments.at(-2)
@@ -514,7 +513,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
       const { head } = batch
       const length = frameBytes(batch)
       this.#reader.keep(this.endOffset, batch)
-      this.#logIndex.add({ segment, position, length, offset: this.endOffset, head }, starts.get(head.feed)?.floor)
+      this.#logIndex.add({ segment, position, length, offset: this.endOffset, head }, starts?.get(head.feed)?.floor)
       if (this.#newestPending?.get(head.feed) === batch) this.#newestPending.delete(head.feed)
       // The batch was being written when the topic was deleted, or a repair restored it.
       if (this.#isHidden(batch)) this.#hiddenEnd = this.endOffset
@@ -540,14 +539,15 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
    * Returns the new start of each feed that these batches begin after batch 1, or continue after a gap. Storing the
    * start prevents the skipped batches from counting as missing.
    */
-  #newStarts(batches: readonly Batch[]): Map<FeedId, FeedStart> {
-    const starts = new Map<FeedId, FeedStart>()
-    const newest = new Map<FeedId, number>()
+  #newStarts(batches: readonly Batch[]): Map<FeedId, FeedStart> | undefined {
+    let starts: Map<FeedId, FeedStart> | undefined
+    const newest = batches.length > 1 ? new Map<FeedId, number>() : undefined
     for (const { head: signed } of batches) {
       const { fields: head, feed, author } = signed
-      const last = newest.get(feed) ?? this.feeds.get(feed)?.last ?? 0
-      newest.set(feed, Math.max(last, head.seq))
+      const last = newest?.get(feed) ?? this.feeds.get(feed)?.last ?? 0
+      newest?.set(feed, Math.max(last, head.seq))
       if (head.seq <= last + 1) continue
+      starts ??= new Map()
       const hash = Buffer.from(head.prev).toString('hex')
       starts.set(feed, { floor: head.seq, hash, nextIndex: head.firstIndex, author, started: head.started })
     }

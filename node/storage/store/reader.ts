@@ -37,7 +37,7 @@ export class BatchReader {
   }
 
   recent(row: number): Batch | undefined {
-    return this.#parts.cache.get(this.#cacheKey(this.#logIndex.rows.firstOffset(row)))
+    return this.#parts.cache.peek(this.#cacheKey(this.#logIndex.rows.firstOffset(row)))
   }
 
   async batch(row: number): Promise<Batch | undefined> {

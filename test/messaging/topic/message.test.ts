@@ -17,7 +17,7 @@ const test = suite('topic')
 test('small batches count with all that keeping them open takes', () => {
   const key = signingKeyOf(new Uint8Array(32).fill(3))
   const writer = new FeedWriter(key, 'orders' as TopicName, 0, new Uint8Array(8))
-  const batch = () => seal(writer, [{ value: new Uint8Array(1) }], { time: 1, tick: 0 })
+  const batch = () => seal(writer, Array(3).fill({ value: new Uint8Array(1) }), { time: 1, tick: 0 })
   const first = batch()
   const records = recordsOf(first)
   assert.is(recordsOf(first), records)

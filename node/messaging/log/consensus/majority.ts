@@ -2,11 +2,17 @@
 import type { ReplicaId } from './replica-id.ts'
 
 export function isMajority(voters: readonly ReplicaId[], has: (voter: ReplicaId) => boolean): boolean {
-  return 2 * voters.filter(has).length > voters.length
+  let count = 0
+  for (const voter of voters) if (has(voter)) count++
+  return 2 * count > voters.length
 }
 
 /** Returns the highest batch number that a majority of the voters has reached. */
 export function reachedByMajority(voters: readonly ReplicaId[], reached: (voter: ReplicaId) => number): number {
-  const sorted = voters.map(reached).sort((a, b) => b - a)
-  return sorted[Math.floor(voters.length / 2)] ?? 0
+  let highest = 0
+  for (const voter of voters) {
+    const seq = reached(voter)
+    if (seq > highest && isMajority(voters, (other) => reached(other) >= seq)) highest = seq
+  }
+  return highest
 }

@@ -5,6 +5,7 @@
 import type { PeerId } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { publicKeyOf } from '../../../base/wire/key.ts'
+import { memoized } from '../../../base/wire/maps.ts'
 
 declare const brand: unique symbol
 export type ReplicaId = string & { readonly [brand]: 'ReplicaId' }
@@ -15,9 +16,7 @@ export function replicaIdOf(peer: PeerId, folder: string): ReplicaId {
   return `${peer}/${folder}` as ReplicaId
 }
 
-export function peerOf(replica: ReplicaId): PeerId {
-  return replica.slice(0, replica.indexOf('/')) as PeerId
-}
+export const peerOf = memoized((replica: ReplicaId) => replica.slice(0, replica.indexOf('/')) as PeerId)
 
 /** Validates a replica id that another peer sent. Throws `WireError`. */
 export function readReplicaId(text: string): ReplicaId {

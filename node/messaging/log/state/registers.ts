@@ -83,7 +83,8 @@ export class Registers {
       if (value.length > 0) this.#committed.set(name, { version, value: value.slice() })
       else this.#committed.delete(name)
     }
-    this.#changes = this.#changes.filter(({ version }) => version > this.#committedVersion)
+    if (this.#changes.length > 0)
+      this.#changes = this.#changes.filter(({ version }) => version > this.#committedVersion)
   }
 
   /** Discards all uncommitted changes. */

@@ -38,11 +38,9 @@ export function dispatch(logs: ReplicatedLogs, from: ReplicaId, topic: TopicName
       if (!isTaken) logs.leaders.sendView(from, topic)
       return
     }
-    case 'appended': {
-      const known = logs.appenders.get(message.publisher)
-      if (known?.topic === topic) known.appender.onOutcomes(message.outcomes)
+    case 'appended':
+      logs.appenders.get(topic)?.get(message.publisher)?.onOutcomes(message.outcomes)
       return
-    }
     case 'register':
     case 'registered':
       logs.registers.onMessage(from, topic, message)
