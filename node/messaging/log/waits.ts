@@ -17,14 +17,14 @@ export class Waits {
 
   /**
    * Resolves with true as soon as `isDone` returns true. Resolves with false after `timeoutMs`, or when the peer
-   * closes.
+   * closes. The intervals begin at `firstMs`, and grow.
    */
-  async until(isDone: () => boolean, timeoutMs: number): Promise<boolean> {
+  async until(isDone: () => boolean, timeoutMs: number, firstMs = lookMs): Promise<boolean> {
     // Measure the elapsed time by adding up the sleep intervals. If we read the clock instead, a pause of the process
     // or a jump of the clock could use up the whole timeout.
     for (let waitedMs = 0; !isDone(); ) {
       if (waitedMs >= timeoutMs || this.isClosed) return false
-      const ms = Math.min(lookMsMax, lookMs + waitedMs / 10)
+      const ms = Math.min(lookMsMax, firstMs + waitedMs / 10)
       await sleep(this.#clock, ms)
       waitedMs += ms
     }

@@ -13,6 +13,9 @@ import type { ReplicatedLogs } from '../replicated-logs.ts'
 import { founderOf, growthNameOf, type LogEntry, topicsOf } from './entries.ts'
 import { whyUndecided } from './naming.ts'
 
+/** Applications declare their queues one after another, and each step takes only a few milliseconds. */
+const firstLookMs = 1
+
 export class Creation {
   readonly #logs: ReplicatedLogs
   readonly #options: LogsOptions
@@ -106,7 +109,7 @@ export class Creation {
     // The first tick begins the partition's log.
     await Promise.all(topics.map(async (topic) => (await this.#logs.replicas.open(topic, entry)).tick()))
     const isOpen = () => topics.every((topic) => this.#logs.partition(topic)?.stored.chain.held.term !== 0)
-    if (await this.#logs.waits.until(isOpen, limits.confirmTimeoutMs)) return
+    if (await this.#logs.waits.until(isOpen, limits.confirmTimeoutMs, firstLookMs)) return
     const { name } = entry
     throw this.#logs.isClosed
       ? closedError()
@@ -127,7 +130,7 @@ export class Creation {
         waiting = waiting.filter((topic) => !this.#hasEnoughVoters(topic))
         return waiting.length < before
       }
-      await this.#logs.waits.until(hasProgress, limits.logLeaseMs)
+      await this.#logs.waits.until(hasProgress, limits.logLeaseMs, firstLookMs)
       if (waiting.length > 1) await sleep(this.#logs.clock, limits.logTellMs)
     }
   }
