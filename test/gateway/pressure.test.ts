@@ -198,12 +198,18 @@ test("RabbitMQ's management API reports both watermarks as alarms, and refuses m
 test('the memory watermark of a real process lifts after a purge, although the allocator keeps the memory', async ({
   use,
 }) => {
-  const peer = await peerOf(use, { maxMemoryBytes: usedMemoryBytes() + 150 * MiB })
+  const maxMemoryBytes = usedMemoryBytes() + 150 * MiB
+  const peer = await peerOf(use, { maxMemoryBytes })
   const { channel, heard } = await amqpOf(use, async (protocol) => use(await serve(peer, { protocol, listen })))
-  const kept = Array.from({ length: 3_000 }, () => Buffer.alloc(100_000, 1))
+  const allocated = () => Array.from({ length: 3_000 }, () => Buffer.alloc(100_000, 1))
+  const kept = allocated()
   // A later allocation keeps the allocator from shrinking its heap.
   const last = Buffer.alloc(100_000, 1)
-  await until(async () => (await peer.status()).troubles.length > 0)
+  await until(async () => {
+    // The garbage of earlier tests counted towards the watermark, and may be gone by now.
+    if (usedMemoryBytes() < maxMemoryBytes) kept.push(...allocated())
+    return (await peer.status()).troubles.length > 0
+  })
   channel.sendToQueue('jobs', last)
   await until(() => heard.length > 0)
   kept.length = 0
