@@ -23,7 +23,7 @@ export function summaryOf(results: readonly SavedResult[]): string {
   return `${blocks.join('\n\n')}\n`
 }
 
-function blocksOf(section: Section, { name, title, figures, rows, machine, commit }: SavedResult): string[] {
+function blocksOf(section: Section, { name, title, figures, rows, machine, at }: SavedResult): string[] {
   const shown = systemsOf(section).flatMap((wanted) => rows.filter(({ system }) => system === wanted))
   const cellOf = (row: Row, figure: Figure) => {
     const ours = rows.find(({ system }) => section.pairs.some(([of, to]) => of === system && to === row.system))
@@ -39,7 +39,7 @@ function blocksOf(section: Section, { name, title, figures, rows, machine, commi
     ['durability', ...shown.map(({ durability }) => durability)],
   ]
   const text = table.map((cells) => `| ${cells.join(' | ')} |`).join('\n')
-  const where = `Commit ${commit} on ${machine.cores} cores (${machine.cpu}), ${machine.memoryGiB} GiB and Node.js ${machine.node}.`
+  const where = `Measured on ${at.slice(0, 10)}, with ${machine.cores} cores (${machine.cpu}), ${machine.memoryGiB} GiB and Node.js ${machine.node}.`
   return [`## ${section.heading}`, `${section.workload ?? title}.`, text, where]
 }
 
