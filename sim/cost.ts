@@ -9,7 +9,7 @@ import { World } from './world/world.ts'
 
 export interface Load {
   readonly type: 'quorum' | 'classic'
-  /** `lone` is one message a second in each queue, and `peak` is as many as the confirmations allow. */
+  /** `lone` is one message a second in each queue. `peak` is as many as saturated peers confirm. */
   readonly pace: 'lone' | 'peak'
 }
 
@@ -24,7 +24,7 @@ const messagesEach = { lone: 5, peak: 30 }
 
 export function costsOf(load: Load, seed = 1): Promise<Costs> {
   // The usual delays of the simulator make a confirmation take as long as on three busy servers.
-  const world = new World({ seed })
+  const world = new World({ seed, strain: { isSaturated: load.pace === 'peak' } })
   return world.run(async () => {
     let received = 0
     const senders = await startServices(world, load, () => received++)

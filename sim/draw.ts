@@ -105,6 +105,7 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
     plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, confirmTimeoutMs: pulsarTimeoutMs } }
   const journal = isFirstDraw ? undefined : drawJournal(new Rng(`${seed}/journal`))
   if (journal) plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, ...journal } }
+  if (!isFirstDraw && new Rng(`${seed}/saturation`).chance(1 / 3)) plan.strain = { ...plan.strain, isSaturated: true }
   const whole = wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)
   return isMixed ? withVisits(whole, { hasFaults: wish.faults !== 'none' }) : whole
 }

@@ -295,6 +295,8 @@ export interface Strain {
   bounds?: Partial<Record<keyof typeof limits, number>>
   /** The fraction of computation steps that pause, and the longest pause. */
   pauses?: { share: number; maxMs: number }
+  /** Whether the peers take their CPUs for saturated, although computing takes no virtual time. */
+  isSaturated?: boolean
 }
 
 /** The peers, the workload and the faults of one run. */

@@ -37,6 +37,8 @@ export interface Timers {
    * promise that lets other work and timers run first.
    */
   breathe(): Promise<void> | undefined
+  /** Whether the event loop has had little idle time lately, so that saving work matters more than a short delay. */
+  isSaturated?(): boolean
 }
 
 /** Schedules the work of a peer: its timers, and the tasks that go on in the background. */

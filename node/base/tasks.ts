@@ -153,6 +153,7 @@ export function withTasks(timers: Timers, onFailure: OnTaskFailure): Clock {
     after: (ms, act) => timers.after(ms, reported(act)),
     every: (ms, act) => timers.every(ms, reported(act)),
     breathe: () => timers.breathe(),
+    isSaturated: () => timers.isSaturated?.() === true,
     tasks,
   }
 }

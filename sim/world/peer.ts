@@ -304,6 +304,7 @@ export class SimPeer {
         return { cancel: () => time.clear(timer) }
       },
       breathe: () => this.#breathe(run),
+      isSaturated: () => this.world.strain.isSaturated === true,
     }
   }
 

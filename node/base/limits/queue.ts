@@ -78,6 +78,10 @@ export const queueLimits = {
    * cause a redelivery.
    */
   queueLingerMs: 200,
+  /** The same wait while the peer stays saturated. */
+  queueLingerMsMax: 1 * second,
+  /** How long a saturated leader collects a queue's batches for a replica that no confirmation waits for. */
+  queueGatherMs: 120,
   /** Like `logTellMs`, for a queue. Its consumers read from the leader, so followers need the commit index late. */
   queueTellMs: 5 * second,
   /** How often a peer checks for queues in which it is responsible for expiring messages. */

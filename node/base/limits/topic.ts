@@ -57,6 +57,10 @@ export const topicLimits = {
   /** A peer reports itself as busy if its event loop was active for `busyShare` of the last `busyMs`. */
   busyShare: 0.05,
   busyMs: 200,
+  /** Above this share, a peer is saturated, and delays some work in order to do it in larger steps. */
+  saturatedShare: 0.6,
+  /** A saturated peer delivers a steady stream at this interval. No message waits for more than twice as long. */
+  bundleMs: 30,
   /**
    * Smooths the measured delay of friends. After this many confirmations, the moving average reflects two thirds of a
    * change (guess).

@@ -33,6 +33,7 @@ const systemTimers: Timers = {
     if (sliceEndsAt === undefined) beginSlice(now + limits.turnMs)
     return now < (sliceEndsAt as number) ? undefined : nextSlice(now)
   },
+  isSaturated: () => recentLoad() >= limits.saturatedShare,
 }
 
 function beginSlice(endsAt: number): void {
@@ -69,17 +70,21 @@ function systemTurn(): Promise<void> {
 }
 
 let watched = performance.eventLoopUtilization()
-let isBusy = false
+let watchedAt = performance.now()
+let load = 0
 
-/**
- * Whether the event loop was busy recently. This is approximate, because time spent waiting for a CPU counts as work.
- */
-export function systemIsBusy(): boolean {
-  const { active, idle, utilization } = performance.eventLoopUtilization(watched)
-  if (active + idle < limits.busyMs) return isBusy
-  isBusy = utilization >= limits.busyShare
+/** The share of time in which the event loop was recently active. Time spent waiting for a CPU counts as work. */
+function recentLoad(): number {
+  const now = performance.now()
+  if (now - watchedAt < limits.busyMs) return load
+  load = performance.eventLoopUtilization(watched).utilization
   watched = performance.eventLoopUtilization()
-  return isBusy
+  watchedAt = now
+  return load
+}
+
+export function systemIsBusy(): boolean {
+  return recentLoad() >= limits.busyShare
 }
 
 export function systemLoad(): () => number {

@@ -26,8 +26,10 @@ const nobody: ReadonlySet<PeerId> = new Set()
 
 /** Controls which peers receive a batch directly, and when. */
 export interface Recipients {
-  /** Peers that get the batch at once. For other peers it may wait up to `limits.pushGatherMs` for more batches. */
+  /** Peers that get the batch at once. For other peers it may wait up to `gatherMs` for more batches. */
   readonly first?: ReadonlySet<PeerId> | undefined
+  /** Default: `limits.pushGatherMs`. */
+  readonly gatherMs?: number
   /** Peers that get the batch directly if they are linked, even while the full set of carriers is unknown. */
   readonly sure?: readonly PeerId[]
 }
@@ -45,12 +47,13 @@ export class Broadcast {
   }
 
   /** See `Sync.sendToCarriers`. */
-  sendToCarriers(batch: Batch, isPatient: boolean, { first, sure = [] }: Recipients = {}): ReadonlySet<PeerId> {
+  sendToCarriers(batch: Batch, isPatient: boolean, recipients: Recipients = {}): ReadonlySet<PeerId> {
+    const { sure = [] } = recipients
     const { friends } = this.#options
     const carriers = this.gossip.connectedCarriers(batch.head.fields.topic)
-    if (carriers !== undefined && friends.push(carriers, batch, isPatient, first)) return new Set(carriers)
+    if (carriers !== undefined && friends.push(carriers, batch, isPatient, recipients)) return new Set(carriers)
     const linked = sure.filter((peer) => friends.get(peer) !== undefined)
-    return linked.length > 0 && friends.push(linked, batch, isPatient, first) ? new Set(linked) : nobody
+    return linked.length > 0 && friends.push(linked, batch, isPatient, recipients) ? new Set(linked) : nobody
   }
 
   /** See `Sync.announce`. */

@@ -22,6 +22,8 @@ export interface IngestEvents {
   /** A new feed was refused because the topic has `limits.feedsPerTopicMax` feeds. Called once per run of refusals. */
   onFull(log: TopicLog): void
   onIdle(log: TopicLog): void
+  /** Returns a promise if a feed's first batch should wait for others that have arrived with it. */
+  gathered?(): Promise<void> | undefined
 }
 
 interface Queue {
@@ -97,6 +99,8 @@ export class Ingest {
   async #work(log: TopicLog, key: string, feed: FeedId): Promise<void> {
     const arrivals = this.#queues.get(key)?.arrivals ?? []
     try {
+      const gathered = this.#events.gathered?.()
+      if (gathered !== undefined) await gathered
       while (arrivals.length > 0 && !this.#closed) {
         const run = takeRun(arrivals)
         try {

@@ -12,6 +12,7 @@ import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Host } from '../host/host.ts'
 import { type FrameBytes, type Link, type Links, links } from '../host/link.ts'
 import { AuthorConfirmations } from './author-confirmations.ts'
+import type { Recipients } from './broadcast.ts'
 import { Comparison } from './comparison.ts'
 import type { Holdings } from './holdings.ts'
 import { PushQueue } from './push-queue.ts'
@@ -77,9 +78,10 @@ export class LinkedFriends {
 
   /**
    * Sends a batch to these peers, and includes the body for each peer that is keeping up. If any of the peers is not
-   * linked, sends nothing and returns false. For `first`, see `Recipients`.
+   * linked, sends nothing and returns false.
    */
-  push(peers: readonly PeerId[], { head, body }: Batch, isPatient: boolean, first?: ReadonlySet<PeerId>): boolean {
+  push(peers: readonly PeerId[], { head, body }: Batch, isPatient: boolean, recipients: Recipients = {}): boolean {
+    const { first, gatherMs = limits.pushGatherMs } = recipients
     const friends = peers.flatMap((peer) => this.#friends.get(peer) ?? [])
     if (friends.length < peers.length) return false
     const encode = (body: Uint8Array) => encodePiece({ type: 'pushed', isPatient, head: head.bytes, body })
@@ -87,8 +89,8 @@ export class LinkedFriends {
     for (const { link, sendWindow, pushes } of friends) {
       const takesBody = sendWindow.takesBody(head.feed, head.fields.seq, body.length, link.hasRoom)
       const frame = takesBody ? whole : encode(noBody)
-      if (first === undefined || first.has(link.peer)) pushes.send(frame)
-      else pushes.sendSoon(frame)
+      if (first === undefined || first.has(link.peer)) pushes.send(head.fields.topic, frame)
+      else pushes.sendWithin(gatherMs, head.fields.topic, frame)
     }
     return true
   }

@@ -3,43 +3,35 @@
  * one commit.
  */
 
-import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import type { TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import type { FrameBytes, Link } from '../host/link.ts'
 
 export class PushQueue {
-  readonly #link: Pick<Link, 'send' | 'sendMany'>
+  readonly #link: Pick<Link, 'sendMany'>
   readonly #clock: Pick<Clock, 'after'>
-  #waiting: FrameBytes[] = []
-  #timer: Timer | undefined
+  readonly #waiting = new Map<TopicName, { frames: FrameBytes[]; timer: Timer }>()
 
-  constructor(link: Pick<Link, 'send' | 'sendMany'>, clock: Pick<Clock, 'after'>) {
+  constructor(link: Pick<Link, 'sendMany'>, clock: Pick<Clock, 'after'>) {
     this.#link = link
     this.#clock = clock
   }
 
-  /** Sends the frame now, after any queued frames, because the friend must store batches in order. */
-  send(frame: FrameBytes): void {
-    if (this.#waiting.length === 0) {
-      this.#link.send(frame)
-      return
-    }
-    this.#waiting.push(frame)
-    this.#flush()
+  /** Sends the frames now, after the topic's queued frames, because the friend must store batches in order. */
+  send(topic: TopicName, ...frames: FrameBytes[]): void {
+    const waiting = this.#waiting.get(topic)
+    waiting?.timer.cancel()
+    this.#waiting.delete(topic)
+    this.#link.sendMany(waiting?.frames.concat(frames) ?? frames)
   }
 
-  sendSoon(frame: FrameBytes): void {
-    this.#waiting.push(frame)
-    this.#timer ??= this.#clock.after(limits.pushGatherMs, () => this.#flush())
+  sendWithin(ms: number, topic: TopicName, frame: FrameBytes): void {
+    const begin = () => ({ frames: [], timer: this.#clock.after(ms, () => this.send(topic)) })
+    getOrAdd(this.#waiting, topic, begin).frames.push(frame)
   }
 
   close(): void {
-    this.#timer?.cancel()
-  }
-
-  #flush(): void {
-    this.#timer?.cancel()
-    this.#timer = undefined
-    this.#link.sendMany(this.#waiting.splice(0))
+    for (const { timer } of this.#waiting.values()) timer.cancel()
   }
 }

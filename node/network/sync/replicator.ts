@@ -1,5 +1,6 @@
 /** Replicates other peers' batches into our logs. Coordinates fetching, verifying, storing, repair and forks. */
 
+import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
@@ -44,6 +45,7 @@ export class Replicator {
    * friends must be asked again.
    */
   readonly #rejected = new Set<TopicName>()
+  #turn: Promise<void> | undefined
   readonly #rewinds = new WeakMap<TopicLog, number>()
 
   constructor(options: ReplicatorOptions) {
@@ -53,6 +55,7 @@ export class Replicator {
     const onFork = (log: TopicLog, proof: ForkProof) =>
       void this.#forks.mark(log, proof).catch((error: unknown) => options.onStorageError(log.topic, error))
     this.#ingest = new Ingest({
+      gathered: () => (options.clock.isSaturated?.() ? this.#endOfTurn() : undefined),
       onStored: options.onStored,
       onBad: options.onMisbehaved,
       onRewind: (log, feed, blame) => this.#rewind(log, feed, blame),
@@ -191,6 +194,13 @@ export class Replicator {
     const here = Math.max(range?.last ?? 0, this.arriving(topic, feed))
     const carriers = base > here + 1 ? this.#options.carriersOf(topic) : undefined
     this.fetch.input({ type: 'offered', peer, topic, feed, base, last, held: here, ...(carriers && { carriers }) })
+  }
+
+  #endOfTurn(): Promise<void> {
+    this.#turn ??= sleep(this.#options.clock, 0).then(() => {
+      this.#turn = undefined
+    })
+    return this.#turn
   }
 
   #rewind(log: TopicLog, feed: FeedId, blame: PeerId | undefined): void {

@@ -37,4 +37,8 @@ export class SteadyClock implements Clock {
   breathe(): Promise<void> | undefined {
     return this.#clock.breathe()
   }
+
+  isSaturated(): boolean {
+    return this.#clock.isSaturated?.() === true
+  }
 }

@@ -24,14 +24,15 @@ function withWorker(type, story) {
     await on(b, () => worker.call('basic.consume', { queue: 'jobs' }))
     worker.listen((message) => received.push(message))
     await world.sleep(10_000)
-    for (const text of ['one', 'two']) await on(a, () => sender.publish('', 'jobs', text))
+    const send = (text) => on(a, () => sender.publish('', 'jobs', text))
+    for (const text of ['one', 'two']) await send(text)
     await until(() => received.length === 2)
     await world.sleep(1_000)
     const settle = (verb, text, more) => {
       const { deliveryTag } = received.find((each) => each.text === text)
       b.within(() => worker.send(verb, { deliveryTag, ...more }))
     }
-    await story({ ...tools, received, settle, call: (...asked) => on(b, () => worker.call(...asked)) })
+    await story({ ...tools, received, settle, send, call: (...asked) => on(b, () => worker.call(...asked)) })
   })
 }
 
@@ -49,6 +50,26 @@ for (const type of ['quorum', 'classic']) {
       tools.settle('basic.ack', 'one')
       await tools.world.sleep(limits.queueLingerMs + 100)
       assert.equal(await leftAfterPowerCut(tools), ['two'])
+    }))
+
+  test(`a saturated peer writes an acknowledgement a second later (${type})`, () =>
+    withWorker(type, async (tools) => {
+      tools.world.strain.isSaturated = true
+      tools.settle('basic.ack', 'one')
+      await tools.world.sleep(limits.queueLingerMsMax + 100)
+      assert.equal(await leftAfterPowerCut(tools), ['two'])
+    }))
+
+  test(`a saturated peer delivers a stream in order, and its end without a further message (${type})`, () =>
+    withWorker(type, async ({ world, received, send }) => {
+      world.strain.isSaturated = true
+      const texts = Array.from({ length: 41 }, (_, at) => String(at))
+      for (const text of texts) await send(text)
+      assert.ok(await world.until(() => received.length === 43, 2 * limits.bundleMs + 100, 1))
+      assert.equal(
+        received.slice(2).map(({ text }) => text),
+        texts,
+      )
     }))
 
   test(`a request that follows an acknowledgement has it written at once (${type})`, () =>
@@ -92,6 +113,17 @@ for (const at of [0, 2])
       await world.sleep(20_000)
       const { ready, inFlight } = await on(hosts[1], (peer) => peer.queue('jobs').stats())
       assert.equal([ready, inFlight, received.length], [0, 1, 2])
+    }))
+
+for (const at of [0, 1, 2])
+  test(`messages that saturated peers have confirmed survive the loss of peer ${at}`, () =>
+    withWorker('quorum', async ({ world, hosts, send }) => {
+      world.strain.isSaturated = true
+      for (let number = 0; number < 20; number++) await send(String(number))
+      hosts[at].crash('power')
+      await world.sleep(20_000)
+      const { ready, inFlight } = await on(hosts[(at + 1) % 3], (peer) => peer.queue('jobs').stats())
+      assert.is(ready + inFlight, 22)
     }))
 
 test.run()

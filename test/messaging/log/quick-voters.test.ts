@@ -53,16 +53,15 @@ test('a replica that holds all but the batches on their way is level', () => {
 test('batches that nobody waits for go together, in their order, before the next one or after a moment', () => {
   const clock = handClock()
   const sent: string[] = []
-  const send = (frames: readonly unknown[]) => sent.push(frames.map(String).join()) > 0
-  const queue = new PushQueue({ send: (frame) => send([frame]), sendMany: send }, clock)
-  const frame = (number: number) => Uint8Array.of(number)
-  queue.send(frame(1))
-  queue.sendSoon(frame(2))
-  queue.sendSoon(frame(3))
+  const queue = new PushQueue({ sendMany: (frames) => sent.push(frames.map(String).join()) > 0 }, clock)
+  const sendSoon = (number) => queue.sendWithin(limits.pushGatherMs, 'a', Uint8Array.of(number))
+  sendSoon(2)
+  sendSoon(3)
+  queue.send('another topic', Uint8Array.of(1))
   assert.equal(sent, ['1'])
-  queue.send(frame(4))
+  queue.send('a', Uint8Array.of(4))
   assert.equal(sent, ['1', '2,3,4'])
-  queue.sendSoon(frame(5))
+  sendSoon(5)
   clock.pass(limits.pushGatherMs - 1)
   assert.is(sent.length, 2)
   clock.pass(1)

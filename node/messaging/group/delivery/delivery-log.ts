@@ -13,6 +13,7 @@ import type { DeliveriesMessage, FeedDeliveries } from '../journal/message.ts'
 import { bySlot, Indexes } from '../progress/indexes.ts'
 import type { Ack, Progress } from '../progress/progress.ts'
 import type { Delivery } from './delivery.ts'
+import { afterLinger } from './linger.ts'
 
 export interface DeliveryLogOptions {
   progress: Progress
@@ -132,13 +133,14 @@ export class DeliveryLog {
     return this.#collect(isPatient)
   }
 
-  /** Like `logAck`, but starts no write for `limits.queueLingerMs`. Call it only while `isQuiet`. */
+  /** Like `logAck`, but starts no write for a while. Call it only while `isQuiet`. */
   holdBack(ack: Ack): Promise<void> {
     this.#addAck(ack)
     if (this.#next !== undefined) return this.#next.written
     this.#next = nextWrite()
     this.#isHeldBack = true
-    this.#finishIn(limits.queueLingerMs)
+    this.#timer?.cancel()
+    this.#timer = afterLinger(this.#options.clock, () => this.#finish())
     return lingering(this.#next.written, () => this.hurry())
   }
 

@@ -12,6 +12,7 @@ import type { FeedDeliveries } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
 import { type Pacing, receivesMaxOf, retryMsOf } from '../settings.ts'
 import type { AdmitLarge, RecordId, ReturnReason } from './backlog.ts'
+import { Bundler } from './bundler.ts'
 import { DeadLetterMover } from './dead-letter-mover.ts'
 import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, Recipient, UnusedAttempt } from './delivery.ts'
 import type { DeliveryLog } from './delivery-log.ts'
@@ -94,6 +95,9 @@ export class Dispatcher implements AckHandler {
   readonly #check: DuplicateCheck
   readonly #deadLetters: DeadLetterMover
   readonly #timer: WakeTimer
+  readonly #bundler: Bundler
+  /** The running calls of `promptly`. */
+  #prompted = 0
   /**
    * A callback for `Backlog.take`. It is created only once, because a new closure for each call would make V8
    * deoptimise that method.
@@ -116,6 +120,7 @@ export class Dispatcher implements AckHandler {
     this.#loader = new RecordLoader(options.log)
     this.#check = new DuplicateCheck(options)
     this.#timer = new WakeTimer(options.clock, () => this.#onTime())
+    this.#bundler = new Bundler(options.clock, this.#serveLater)
     this.#deadLetters = new DeadLetterMover({
       ...options,
       loader: this.#loader,
@@ -178,13 +183,22 @@ export class Dispatcher implements AckHandler {
   close(): void {
     this.#closed = true
     this.#timer.close()
+    this.#bundler.close()
     for (const delivery of this.#options.backlog.deliveries()) endHold(delivery)
   }
 
   onAdded(): void {
     const { soonest } = this.#options.backlog
     if (soonest !== undefined) this.#timer.wakeAt(soonest)
+    this.#bundler.onArrival()
     this.serve()
+  }
+
+  /** No record waits for a bundle while `work` runs. */
+  async promptly(work: () => Promise<void>): Promise<void> {
+    this.#prompted++
+    this.serve()
+    await work().finally(() => this.#prompted--)
   }
 
   /** Assigns ready records to recipients in a microtask. Further calls before that microtask have no effect. */
@@ -457,7 +471,7 @@ export class Dispatcher implements AckHandler {
     backlog.markExpired(this.#options.wallTime())
     if (backlog.nextExpiry !== undefined) this.#timer.wakeAt(clock.of(backlog.nextExpiry))
     this.#deadLetters.moveDead()?.catch(clock.tasks.reporting('move dead letters'))
-    if (this.#options.awaitsUrgent?.() || this.#options.pacing?.isPaused()) return undefined
+    if (this.#options.awaitsUrgent?.() || this.#options.pacing?.isPaused() || this.#awaitsBundle()) return undefined
     const termOf = (slot: number) => this.#options.termOf(slot, now)
     for (const { recipient, sharers, isLate } of this.#recipients.turns(now)) {
       const isLocal = recipient.target.to === undefined
@@ -488,10 +502,18 @@ export class Dispatcher implements AckHandler {
         }),
       )
     }
+    if (logged.length > 0) this.#bundler.onDelivered()
     if (backlog.ready > 0) this.#recipients.onReady()
     this.#options.onRoom()
     this.#options.onServed()
     return logged.length === 0 ? undefined : Promise.all(logged)
+  }
+
+  #awaitsBundle(): boolean {
+    const { backlog, settings, wallTime } = this.#options
+    const mayWait = this.#prompted === 0 && !settings.maxLength && !settings.maxBytes
+    const expiresInMs = (backlog.nextExpiry ?? Number.POSITIVE_INFINITY) - wallTime()
+    return this.#bundler.holds(backlog.ready, mayWait ? this.#recipients.patientRoom : 0, expiresInMs)
   }
 
   /** A crash costs each prefetched record an attempt, so only a first attempt that is not the last is prefetched. */

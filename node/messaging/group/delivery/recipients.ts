@@ -42,6 +42,18 @@ export class Recipients {
     return this.#present.get(target)?.count ?? 0
   }
 
+  /** The room of all recipients, or 0 if a poll or another member is waiting for an answer. */
+  get patientRoom(): number {
+    let room = 0
+    for (const recipient of this.#present.values()) {
+      const { to, polls, ahead = 0 } = recipient.target
+      const free = roomOf(recipient)
+      if (free > 0 && (to !== undefined || polls)) return 0
+      room += Math.max(0, free - ahead)
+    }
+    return room
+  }
+
   get isAnyLow(): boolean {
     for (const recipient of this.#present.values()) if (isLow(recipient) && roomOf(recipient) > 0) return true
     return false

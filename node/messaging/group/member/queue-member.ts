@@ -80,7 +80,12 @@ export class QueueMember {
    * Resolves when the other members have had time to offer their records, or when `isOver` returns true. Rejects if the
    * group cannot be opened.
    */
-  async othersOffered(isOver: () => boolean): Promise<void> {
+  othersOffered(isOver: () => boolean): Promise<void> {
+    const wait = () => this.#awaitOffers(isOver)
+    return this.#core.opened?.dispatcher.promptly(wait) ?? wait()
+  }
+
+  async #awaitOffers(isOver: () => boolean): Promise<void> {
     await this.#core.member.level()
     if (!isOver()) await this.#core.opened?.emptyCheck?.settled(isOver)
     // Records in our own slots may have been requeued during the wait above. The dispatcher assigns such records just

@@ -3,7 +3,7 @@
  * chooses only enough voters for a quorum. It prefers the voters that acknowledged an earlier batch fastest.
  *
  * The other replicas receive the batches later, several at a time. That is much cheaper for both the leader and those
- * replicas. This file does no I/O. If a chosen voter fails, the others get the batch within `limits.pushGatherMs`.
+ * replicas. This file does no I/O. If a chosen voter fails, the others get the batch within `gatherMs`.
  */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'
@@ -35,9 +35,14 @@ export class QuickVoters {
   }
 
   /** Returns the peers that receive this batch immediately, or undefined if all replicas do. */
-  choose(seq: number, isUrgent: boolean, now: number): ReadonlySet<PeerId> | undefined {
-    // Once in each `pushGatherMs`, all replicas get a batch at once, which shows the fastest voters.
-    const isClose = Math.abs(now - this.#sentAt) < limits.pushGatherMs
+  choose(
+    seq: number,
+    isUrgent: boolean,
+    now: number,
+    gatherMs: number = limits.pushGatherMs,
+  ): ReadonlySet<PeerId> | undefined {
+    // Once in each `gatherMs`, all replicas get a batch at once, which shows the fastest voters.
+    const isClose = Math.abs(now - this.#sentAt) < gatherMs
     if (isClose && !isUrgent && this.#quick.length >= this.#needed)
       return new Set(this.#quick.slice(0, this.#needed).map(peerOf))
     this.#before = this.#last

@@ -48,7 +48,7 @@ export interface LeadOptions
   readonly isRecreated: boolean
   /** True if nobody reads from the followers, so that commits and removals can wait for the next batch. */
   readonly tellsLate: boolean
-  readonly clock: Pick<Clock, 'after' | 'now'>
+  readonly clock: Pick<Clock, 'after' | 'now' | 'isSaturated'>
   /** Sends a batch to the other replicas. This is called before the leader writes the batch to its own disk. */
   send(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
   write(batch: Batch): Promise<void>
@@ -645,13 +645,16 @@ export class Lead {
 
   /**
    * Chooses the replicas to which a batch is sent immediately. The other replicas get it later, together with further
-   * batches. If the batch is empty or changes a register, all replicas are chosen.
+   * batches. If the batch is empty or changes a register, all replicas are chosen, unless nobody reads from them and
+   * this peer is saturated.
    */
   #recipients({ head, body }: Batch, { count, changes }: OpenBatch): Recipients {
-    const isNews = count === 0 || changes.length > 0
+    const { clock } = this.#options
+    const isLazy = this.#tellsLate && clock.isSaturated?.() === true
+    const isNews = !isLazy && (count === 0 || changes.length > 0)
     const isUrgent = isNews || body.length >= limits.gatherBytesMax || this.standbys.length > 0
-    const voters = this.#quickVoters as QuickVoters
-    return { first: voters.choose(head.fields.seq, isUrgent, this.#options.clock.now()), sure: voters.peers }
+    const [voters, gatherMs] = [this.#quickVoters as QuickVoters, isLazy ? limits.queueGatherMs : limits.pushGatherMs]
+    return { first: voters.choose(head.fields.seq, isUrgent, clock.now(), gatherMs), sure: voters.peers, gatherMs }
   }
 }
 

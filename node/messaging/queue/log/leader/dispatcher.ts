@@ -1,7 +1,8 @@
 /** Serves the requests for messages. A message leaves only after its loan is committed. */
 import { limits } from '../../../../base/limits.ts'
-import type { Timer } from '../../../../base/ports.ts'
+import type { Timer, Timers } from '../../../../base/ports.ts'
 import { setRecent } from '../../../../base/wire/maps.ts'
+import { Bundler } from '../../../group/delivery/bundler.ts'
 import type { Lane } from '../../../group/index/page.ts'
 import type { Selection } from '../../../group/index/queue-index.ts'
 import { type Holder, type Messages, processOf, type Taken, type TakeRequest } from '../calls.ts'
@@ -32,9 +33,11 @@ export class Dispatcher {
   readonly #waiting = new Map<Holder, Pull>()
   /** The consumer that last had each sticky group. */
   readonly #owners = new Map<string, Holder>()
+  readonly bundler: Bundler
 
-  constructor(leader: QueueLeader) {
+  constructor(leader: QueueLeader, clock: Timers) {
     this.#leader = leader
+    this.bundler = new Bundler(clock, () => leader.act())
   }
 
   get holders(): Iterable<Holder> {
@@ -79,8 +82,12 @@ export class Dispatcher {
     const { selections, consumers, isPaused, isServing, state } = this.#leader
     const all = [...this.#waiting.values()]
     for (const pull of all) pull.selection = selections.of(pull.request.where, pull.end)
-    const mayLend = isServing && !isPaused && state.index.counts.ready > 0
-    const pulls = mayLend ? all.filter(({ consumer, request }) => !consumer || consumers.isActive(request.holder)) : []
+    const { counts, wakeAt } = state.index
+    const room = all.every(mayWait) ? all.reduce((sum, { request }) => sum + request.max, 0) : 0
+    const isHeld = this.bundler.holds(counts.ready, room, wakeAt - this.#leader.now)
+    const isComplete = ({ offsets, isHurried, selection }: Pull) => offsets.length > 0 || (isHurried && selection)
+    if (!isServing || isPaused || counts.ready === 0 || isHeld) return all.filter(isComplete)
+    const pulls = all.filter(({ consumer, request }) => !consumer || consumers.isActive(request.holder))
     for (const pull of pulls) for (const lane of pull.consumer?.lanes ?? []) this.#continue(pull, lane)
     for (const pull of pulls) this.#giveReserved(pull)
     const ranks = Map.groupBy(pulls, ({ consumer }) => consumer?.priority ?? 0)
@@ -88,7 +95,7 @@ export class Dispatcher {
       let left = consumers.isOutranked(priority) ? equals.filter(({ consumer }) => consumer === undefined) : equals
       while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull))
     }
-    return all.filter(({ offsets, isHurried, selection }) => offsets.length > 0 || (isHurried && selection))
+    return all.filter(isComplete)
   }
 
   answer(pulls: readonly Pull[]): void {
@@ -97,6 +104,7 @@ export class Dispatcher {
 
   close(): void {
     for (const { timer } of this.#waiting.values()) timer?.cancel()
+    this.bundler.close()
   }
 
   #repeat({ holder, number, isRepeat }: TakeRequest): Promise<Messages> | undefined {
@@ -205,6 +213,7 @@ export class Dispatcher {
     this.#waiting.delete(holder)
     timer?.cancel()
     if (consumer !== undefined) consumer.roomUntil = this.#leader.steadyNow + limits.queueImmediateMs
+    if (offsets.length > 0) this.bundler.onDelivered()
     result.resolve(offsets.length === 0 ? none : this.#deliver(holder, number, offsets))
   }
 
@@ -234,4 +243,8 @@ export class Dispatcher {
 
 function hasRoom({ offsets, request, bytes }: Pull): boolean {
   return offsets.length < request.max && bytes < limits.queueResponseBytes
+}
+
+function mayWait({ consumer, isHurried }: Pull): boolean {
+  return consumer !== undefined && !isHurried
 }

@@ -12,6 +12,7 @@ import { limits } from '../../../../base/limits.ts'
 import { ownPrefix } from '../../../../base/message/headers.ts'
 import type { Timer } from '../../../../base/ports.ts'
 import type { GroupEvent, GroupSettings, PeerId, TopicName } from '../../../../base/types.ts'
+import { afterLinger } from '../../../group/delivery/linger.ts'
 import { queueGroup } from '../../../group/settings.ts'
 import type { LogContext } from '../../../log/context.ts'
 import type { Replica } from '../../../log/contract.ts'
@@ -57,7 +58,7 @@ export class QueueLeader {
   readonly mirror: Mirror
   readonly sends = new Sends(this)
   readonly consumers = new ConsumerRegistry(this)
-  readonly dispatcher = new Dispatcher(this)
+  readonly dispatcher: Dispatcher
   readonly selections = new Selections(this)
   readonly reader = new Reader(this)
   readonly deadLetters = new DeadLetters(this)
@@ -86,6 +87,7 @@ export class QueueLeader {
     this.queue = queue
     this.#period = partition.leadership
     this.state = new QueueState(partition)
+    this.dispatcher = new Dispatcher(this, logs.steady)
     this.loans = new Loans(this)
     this.migration = new Migration(this)
     this.mirror = new Mirror(this)
@@ -174,15 +176,16 @@ export class QueueLeader {
       for (const holder of left) this.consumers.leave(holder)
       return false
     })
-    await (isPatient ? this.#savedWithin(lingers ? limits.queueLingerMs : patienceMs) : this.state.store.saved())
+    await (isPatient ? this.#savedPatiently(lingers) : this.state.store.saved())
     return { lost, ...(isCommitLost && { isCommitLost }) }
   }
 
-  async #savedWithin(ms: number): Promise<void> {
+  async #savedPatiently(lingers = false): Promise<void> {
     const { store } = this.state
     this.#lingering++
     const saving = store.saved(true)
-    const timer = this.logs.steady.after(ms, () => store.save())
+    const [{ steady }, save] = [this.logs, () => store.save()]
+    const timer = lingers ? afterLinger(steady, save) : steady.after(patienceMs, save)
     try {
       await saving
     } finally {

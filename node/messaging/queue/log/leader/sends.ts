@@ -37,6 +37,7 @@ export class Sends implements Screen {
       const headers = item.record.headers && admittedHeaders(item.record.headers, behindMs)
       return headers === item.record.headers ? item : { ...item, record: { ...item.record, headers } }
     })
+    leader.dispatcher.bundler.onArrival()
     return leader.act(() => leader.partition.append({ ...append, items, screen: this }, onOutcomes, source))
   }
 

@@ -1,0 +1,63 @@
+/**
+ * Lets a saturated peer deliver a steady stream of messages several at a time, because most of a delivery's cost does
+ * not depend on its size. See docs/internals/queues.md, "A saturated peer".
+ *
+ * A bundle leaves with an arriving message, so that both can share a write. If none arrives, the senders may be waiting
+ * for the consumer, as in request and reply. The queue then waits more and more rarely.
+ */
+import { limits } from '../../../base/limits.ts'
+import type { Timer, Timers } from '../../../base/ports.ts'
+
+const skipsMax = 255
+
+export class Bundler {
+  readonly #clock: Timers
+  readonly #release: () => void
+  #deliveredAt = Number.NEGATIVE_INFINITY
+  #timer: Timer | undefined
+  #isDue = false
+  /** The deliveries that will not wait, and how many those were after the last useless wait. */
+  #skips = 0
+  #backOff = 0
+
+  /** `release` must call `holds` again. */
+  constructor(clock: Timers, release: () => void) {
+    this.#clock = clock
+    this.#release = release
+  }
+
+  /** Call this before the `holds` that first counts a new message. */
+  onArrival(): void {
+    this.#isDue ||= this.#clock.now() - this.#deliveredAt >= limits.bundleMs
+  }
+
+  /** Whether the `ready` messages should wait for more. `room` is the credit of the consumers that can wait. */
+  holds(ready: number, room: number, expiresInMs: number): boolean {
+    const isDue = this.#isDue
+    this.#isDue = false
+    if (isDue || ready === 0 || ready >= Math.min(room / 2, limits.groupBusyRecords)) return false
+    const leftMs = this.#deliveredAt + 2 * limits.bundleMs - this.#clock.now()
+    if (this.#timer === undefined && (this.#skips > 0 || leftMs <= 0 || !this.#clock.isSaturated?.())) return false
+    if (expiresInMs < limits.queueImmediateMs) return false
+    this.#timer ??= this.#clock.after(Math.max(limits.bundleMs, leftMs), () => this.#onSilence())
+    return true
+  }
+
+  onDelivered(): void {
+    this.#deliveredAt = this.#clock.now()
+    if (this.#skips > 0) this.#skips--
+    if (this.#timer !== undefined) this.#backOff >>= 1
+    this.close()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+  }
+
+  #onSilence(): void {
+    this.#timer = undefined
+    this.#skips = this.#backOff = Math.min(skipsMax, 2 * this.#backOff + 1)
+    this.#release()
+  }
+}
