@@ -13,15 +13,19 @@ interface Sender {
   /** The time at which the limit has paid for all bytes. */
   paidAt: number
   /** When the pause of each waiting publisher ends. */
-  pauses: Map<unknown, number>
+  pauses: Map<unknown, { endsAt: number; readonly weight: number }>
+  /** The sum of their weights. */
+  weights: number
   /** Until then, a quota holds the namespace back, so slowing another would not help it. */
   heldUntil: number
 }
 
-/** A connection, or the requests that send to one queue. Each gets an equal share of its namespace's rate. */
+/** A connection, or the requests that send to one queue. Each gets a share of its namespace's rate. */
 export interface Publisher {
   readonly id: unknown
   readonly waitMsMax: number
+  /** The size of the share. Default: 1. */
+  readonly weight?: number
 }
 
 /** The limit changes by these factors in each step. */
@@ -60,7 +64,14 @@ export class FairShare {
   charge(namespace: string, bytes: number, publisher: Publisher, quotaWaitMs = 0): number {
     if (this.#load === undefined) return 0
     const now = this.#clock.now()
-    const sender = this.#senders.get(namespace) ?? { bytes: 0, rate: 0, paidAt: 0, pauses: new Map(), heldUntil: 0 }
+    const sender = this.#senders.get(namespace) ?? {
+      bytes: 0,
+      rate: 0,
+      paidAt: 0,
+      pauses: new Map(),
+      weights: 0,
+      heldUntil: 0,
+    }
     this.#senders.set(namespace, sender)
     sender.bytes += bytes
     if (quotaWaitMs > 0) sender.heldUntil = now + quotaWaitMs + limits.fairStepMs
@@ -68,11 +79,14 @@ export class FairShare {
     sender.paidAt = Math.max(sender.paidAt, now - limits.fairStepMs / 2) + bytes / rateMax
     if (this.#timer === undefined) this.#plan(now)
     // A publisher waits only for its own bytes, so a light one passes the heavy ones.
-    const [{ pauses }, { id, waitMsMax }] = [sender, publisher]
-    const shares = pauses.size + Number(!pauses.has(id))
-    const ownMs = Math.max(0, (pauses.get(id) ?? now) - now) + (shares * bytes) / rateMax
+    const [{ pauses }, { id, waitMsMax, weight = 1 }] = [sender, publisher]
+    const known = pauses.get(id)
+    const weights = sender.weights - (known?.weight ?? 0) + weight
+    const ownMs = Math.max(0, (known?.endsAt ?? now) - now) + (weights * bytes) / (weight * rateMax)
     const waitMs = Math.min(waitMsMax, sender.paidAt - now, ownMs)
-    if (waitMs > 0) pauses.set(id, now + waitMs)
+    if (waitMs <= 0) return waitMs
+    pauses.set(id, { endsAt: now + waitMs, weight })
+    sender.weights = weights
     return waitMs
   }
 
@@ -93,9 +107,9 @@ export class FairShare {
       sender.bytes = 0
       // The debt ends with the last pause, or it would grow whenever a pause is cut short.
       let paidAtMax = now + limits.fairWaitMsMax
-      for (const [id, endsAt] of sender.pauses)
+      for (const [id, { endsAt, weight }] of sender.pauses)
         if (endsAt > now) paidAtMax = Math.max(paidAtMax, endsAt)
-        else sender.pauses.delete(id)
+        else if (sender.pauses.delete(id)) sender.weights -= weight
       sender.paidAt = Math.min(sender.paidAt, paidAtMax)
       if (sender.rate >= idleRate) continue
       this.#senders.delete(namespace)

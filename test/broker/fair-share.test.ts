@@ -87,6 +87,9 @@ test('lasting lateness slows heavy connections far below 2 MB a second, and a li
   assert.ok(fairShare.charge('shop', 1_000, as('light')) < 200)
   const waits = Array.from({ length: 10 }, () => fairShare.charge('shop', 1_000, as('requests')))
   assert.ok(waits[9] > 9 * waits[0], 'the requests of one publisher share one share')
+  const batches = fairShare.charge('shop', 4_000, { ...as('batches'), weight: 4 })
+  const singles = fairShare.charge('shop', 4_000, as('singles'))
+  assert.ok(singles > 4 * batches && singles < 5 * batches, 'a share has the size of its weight')
   fairShare.close()
 })
 

@@ -34,6 +34,11 @@ export const tenantLimits = {
   fairBytesPerSecondMin: 64 * KiB,
   fairWaitMsMax: 3 * second,
   fairRequestWaitMsMax: 15 * second,
+  /**
+   * A Kafka or Pulsar connection gets this many shares of a slowed namespace's rate. Its batches cost less for each
+   * byte, and its client fails all messages that have waited for 30 seconds.
+   */
+  fairBatchWeight: 4,
   /** How often a peer measures the storage of a namespace or tenant that has a quota and receives messages. */
   quotaMeasureMs: 1 * second,
   /** The size of a token in a login. A larger token is refused unread. */

@@ -15,6 +15,7 @@ const newerHeaders = ['AMQP\0\x01\0\0', 'AMQP\x03\x01\0\0']
 const headerBytes = 8
 
 export class EitherVersion implements Required<Conversation> {
+  readonly sendsBatches = false
   readonly #parts: ConversationParts
   #chosen: Conversation | undefined
   /** The beginning of a header that could still belong to either version. */

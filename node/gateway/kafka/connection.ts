@@ -25,6 +25,7 @@ const changes = new Set(
 )
 
 export class Connection implements Conversation {
+  readonly sendsBatches = true
   readonly #client: ClientConnection
   readonly #report: GateParts['broker']['report']
   readonly #gate: Gate

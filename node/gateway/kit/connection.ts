@@ -24,6 +24,8 @@ export const closingReason = 'the peer is closing'
 export const minorityReason = 'the peer cannot reach a majority of its cluster: connect to another peer'
 
 export interface Conversation extends Multiplexed {
+  /** Whether the protocol's producers send batches, which gives them a larger share of an overloaded peer. */
+  readonly sendsBatches?: boolean
   onData(chunk: Buffer): void
   /** Called when the connection can take more deliveries. */
   onRoom(): void
@@ -128,6 +130,7 @@ export class ClientConnection implements OpenConnection {
     this.#timer = afterAwake(clock, limits.clientLoginMs, () => stream.destroy())
     this.#attendance = new Attendance(clock, parts.stalls)
     this.conversation = converse(this)
+    if (this.conversation.sendsBatches) this.#throttle.enlarge()
     stream.start({
       onData: (chunk) => {
         this.#lastActivityAt = clock.now()

@@ -8,7 +8,7 @@ export class Throttle {
   readonly #usage: Pick<Usage, 'charge' | 'wait'>
   readonly #clock: Clock
   readonly #onChange: () => void
-  readonly #publisher = { id: this, waitMsMax: limits.fairWaitMsMax }
+  readonly #publisher = { id: this, waitMsMax: limits.fairWaitMsMax, weight: 1 }
   #timer: Timer | undefined
   #endsAt = 0
   #uncharged = 0
@@ -19,6 +19,11 @@ export class Throttle {
     this.#usage = usage
     this.#clock = clock
     this.#onChange = onChange
+  }
+
+  /** Gives the connection the share of a client that sends batches. */
+  enlarge(): void {
+    this.#publisher.weight = limits.fairBatchWeight
   }
 
   get mustPause(): boolean {

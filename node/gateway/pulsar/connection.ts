@@ -41,6 +41,7 @@ const forHandles = new Set<CommandName>([
 ])
 
 export class Connection implements Conversation {
+  readonly sendsBatches = true
   readonly #parts: ConnectionParts
   readonly #reader: FrameReader
   #open: { readonly session: Session; readonly handles: Handles } | undefined
