@@ -8,7 +8,7 @@ const test = suite('the cost of a message')
 const kinds = ['batches', 'signatures', 'verifications', 'frames', 'socket writes', 'file writes', 'syncs']
 const budgets = {
   'quorum, lone': [2.1, 2.1, 4.2, 16, 13.5, 9.5, 6.5],
-  'quorum, peak': [1.5, 1.5, 3, 10, 7, 6, 4],
+  'quorum, peak': [1.5, 1.5, 2.3, 9.2, 5.8, 4.9, 3.3],
   'classic, peak': [2.1, 2.2, 4.3, 9, 3, 8.5, 2],
 }
 

@@ -3,6 +3,7 @@ import type { Extent } from '../saved-results.ts'
 import type { SystemName } from '../systems/all.ts'
 import { amqpComparison, amqpWorkload } from './amqp.ts'
 import { catchUpComparison, catchUpWorkload } from './catch-up.ts'
+import { drainComparison } from './drain.ts'
 import { everydayComparisons } from './everyday.ts'
 import { fanOutComparison, fanOutWorkloads, watchedComparison, watchedWorkload } from './fan-out.ts'
 import { groupComparison, groupWorkload } from './group.ts'
@@ -61,6 +62,7 @@ function all(hops: LatencyWorkload): Comparison<string>[] {
     pulsarComparison(),
     partitionsComparison(),
     queuesComparison(),
+    drainComparison(),
     startComparison(),
     catchUpComparison(catchUpWorkload),
     openingComparison(openingWorkload),
