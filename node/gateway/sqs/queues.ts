@@ -46,6 +46,8 @@ export interface Settings {
   /** The creation time, or 0 for a queue that was not created through SQS. */
   readonly createdMs: number
   readonly changedMs: number
+  /** True from `CreateQueue` until the first change. */
+  readonly isNew?: boolean | undefined
   readonly statements?: Statements | undefined
   readonly redrive?: RedrivePolicy | undefined
 }
@@ -67,6 +69,7 @@ const storedSettings = z.looseObject({
   statements: texts.optional(),
   createdMs: z.number().optional(),
   changedMs: z.number().optional(),
+  isNew: z.boolean().optional(),
 })
 const unset: Settings = { attributes: {}, createdMs: 0, changedMs: 0 }
 /** How long this peer assumes that a queue still exists after a check. Applies only to queues without SQS settings. */
@@ -154,12 +157,11 @@ export class Queues {
     const known = await this.get(name).catch(expecting(isNoQueue))
     if (known?.rules.locked) return this.#adopt(known, asked)
     if (known !== undefined) {
-      if (this.#difference(name, asked) === undefined) return
       // Another peer may be creating the queue at this moment, and its attributes may still be on their way.
-      await this.#broker.view.refresh()
+      if (this.#difference(name, asked) !== undefined) await this.#broker.view.refresh()
       const other = this.#difference(name, asked)
-      if (other === undefined) return
-      throw existsWithOther(other)
+      if (other !== undefined) throw existsWithOther(other)
+      return this.#finishCreation(known)
     }
     if (this.#broker.isTemporary(name))
       throw new SqsError('QueueNameExists', 'An AMQP client has declared a non-durable queue with this name.')
@@ -174,9 +176,15 @@ export class Queues {
     await this.#broker.engines.prepare(name as TopicName, { isFifo, isStrict: isFifo })
     const attributes = withChanges(this.unmet.isStrict ? { SqsManagedSseEnabled: 'false' } : {}, asked)
     const now = this.clock.now()
-    await this.#save(name, { attributes, createdMs: now, changedMs: now }, asked, true)
+    await this.#save(name, { attributes, createdMs: now, changedMs: now, isNew: true }, asked)
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
     await this.#open(name, coreOptionsOf(name, attributes))
+  }
+
+  /** The creator stores the attributes before the core gets them. It may be between these steps, or have died there. */
+  async #finishCreation({ name, core }: SqsQueue): Promise<void> {
+    const { isNew, attributes } = this.#settingsOf(name) ?? unset
+    if (isNew && !core.backend.settings.keepInFlight) await this.#open(name, coreOptionsOf(name, attributes))
   }
 
   /** A queue from a file of definitions takes the attributes that it lacks, and must agree in the others. */
@@ -341,12 +349,12 @@ export class Queues {
     return settings
   }
 
-  #save(name: string, settings: Settings, changes: Attributes, isNew = false): Promise<void> {
+  #save(name: string, settings: Settings, changes: Attributes): Promise<void> {
     const own = this.#catalog.ownRulesOf(name as TopicName)
     const rules = { ...own, ...rulesOf(changes) }
     if (changes.MessageRetentionPeriod !== undefined) {
       const usualMs = limits.queueRetentionMs
-      const [ms, beforeMs] = [rules.expiresMs ?? usualMs, isNew ? undefined : (own?.expiresMs ?? usualMs)]
+      const [ms, beforeMs] = [rules.expiresMs ?? usualMs, settings.isNew ? undefined : (own?.expiresMs ?? usualMs)]
       rules.retention = changedRetention(own?.retention, { ms, beforeMs, now: Math.floor(settings.changedMs) })
     }
     return this.#catalog.declare(name as TopicName, rules, settingsEntry, JSON.stringify(settings))

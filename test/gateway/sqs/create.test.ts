@@ -56,4 +56,16 @@ test('the first request to a peer that has just joined follows the attributes of
   assert.ok(sent.MessageId)
 })
 
+test('CreateQueue puts the attributes in force that an unfinished CreateQueue has stored', async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  await queueIn(endpoint, 'dead')
+  const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: 'arn:aws:sqs:eu-west-1:0:dead', maxReceiveCount: 2 })
+  const asked = { VisibilityTimeout: '7', RedrivePolicy }
+  const stored = { attributes: asked, createdMs: Date.now(), changedMs: Date.now(), isNew: true }
+  await endpoint.peer.broker.catalog.declare('jobs', {}, 'sqs', JSON.stringify(stored))
+  await queueIn(endpoint, 'jobs', asked)
+  const { visibilityMs, maxReceives, deadLetter } = (await endpoint.peer.queue('jobs').stats()).settings
+  assert.equal([visibilityMs, maxReceives, deadLetter], [7_000, 2, 'dead'])
+})
+
 test.run()
