@@ -119,7 +119,8 @@ export class DurableQueue implements QueueEngine {
     const queue = await this.open()
     return this.#parts.queues.rules.usage.whileHeld(this.#name, async ({ consumers, unsettled }) => {
       this.#refuseGone()
-      const { ready, inFlight } = await queue.currentCounts(unsettled)
+      // If a peer has not answered, its messages may be ready again.
+      const { ready, inFlight } = await queue.currentCounts(unsettled ?? 0)
       check({ ready, inFlight, consumers })
       await this.#parts.groups.deleteQueue(this.#name)
       return { ready, inFlight, consumers }

@@ -98,9 +98,9 @@ export class AmqpClient {
   }
 
   /** Sends a method and waits for the reply. Only one call may be pending at a time. */
-  async call<M extends MethodName>(name: M, fields: Partial<Fields<M>>): Promise<void> {
+  async call<M extends MethodName>(name: M, fields: Partial<Fields<M>>): Promise<Method> {
     this.send(name, fields)
-    await this.#nextAnswer()
+    return await this.#nextAnswer()
   }
 
   /**

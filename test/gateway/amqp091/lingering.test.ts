@@ -21,7 +21,7 @@ function withWorker(type, story) {
     const declared = { queue: 'jobs', durable: true, arguments: { 'x-queue-type': type } }
     await on(a, () => sender.call('queue.declare', declared))
     await world.sleep(1_000)
-    await on(b, () => worker.call('basic.consume', { queue: 'jobs' }))
+    await on(b, () => worker.call('basic.consume', { queue: 'jobs', consumerTag: 'worker' }))
     worker.listen((message) => received.push(message))
     await world.sleep(10_000)
     const send = (text) => on(a, () => sender.publish('', 'jobs', text))
@@ -32,7 +32,8 @@ function withWorker(type, story) {
       const { deliveryTag } = received.find((each) => each.text === text)
       b.within(() => worker.send(verb, { deliveryTag, ...more }))
     }
-    await story({ ...tools, received, settle, send, call: (...asked) => on(b, () => worker.call(...asked)) })
+    const call = (...asked) => on(b, () => worker.call(...asked))
+    await story({ ...tools, received, settle, send, call, ask: (...asked) => a.within(() => sender.call(...asked)) })
   })
 }
 
@@ -70,6 +71,24 @@ for (const type of ['quorum', 'classic']) {
         received.slice(2).map(({ text }) => text),
         texts,
       )
+    }))
+
+  test(`an acknowledgement during a count does not change the number of ready messages (${type})`, () =>
+    withWorker(type, async ({ world, received, settle, send, call, ask, until }) => {
+      const delaysMs = Array.from({ length: 40 }, (_, at) => at - 4)
+      for (const ms of delaysMs) await send(String(ms))
+      await until(() => received.length === 2 + delaysMs.length)
+      await call('basic.cancel', { consumerTag: 'worker' })
+      await send('ready')
+      const counts = []
+      for (const ms of delaysMs) {
+        const counting = world.sleep(4).then(() => ask('queue.declare', { queue: 'jobs', passive: true }))
+        await world.sleep(4 + ms)
+        settle('basic.ack', String(ms))
+        counts.push((await counting).fields.messageCount)
+        await world.sleep(500)
+      }
+      assert.equal(counts, Array(delaysMs.length).fill(1))
     }))
 
   test(`a request that follows an acknowledgement has it written at once (${type})`, () =>

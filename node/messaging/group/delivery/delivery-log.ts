@@ -58,6 +58,7 @@ export class DeliveryLog {
   #acks: Ack[] = []
   #contributors: Contribute[] = []
   #next: NextWrite | undefined
+  #last: NextWrite | undefined
   #timer: Timer | undefined
   /** True if no caller is waiting for the pending message, so that the message may be delayed to batch more entries. */
   #isPatient = false
@@ -109,10 +110,10 @@ export class DeliveryLog {
     this.#collect(true, true)
   }
 
-  /** Resolves when the pending write has succeeded or failed. */
+  /** Resolves when the latest write, pending or under way, has succeeded or failed. */
   async written(): Promise<void> {
     this.hurry()
-    await this.#next?.confirmed.catch(awaitedElsewhere)
+    await (this.#next ?? this.#last)?.confirmed.catch(awaitedElsewhere)
   }
 
   contributed(): Promise<void> {
@@ -213,6 +214,7 @@ export class DeliveryLog {
 
   #writeNext(): void {
     const next = this.#next
+    this.#last = next
     this.#next = undefined
     this.#isHeldBack = false
     this.#writesInFlight++

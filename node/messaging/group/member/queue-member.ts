@@ -68,12 +68,14 @@ export class QueueMember {
   }
 
   /**
-   * Waits until the pending acknowledgements are written. Then resolves with the number of records that applications on
-   * this peer still have in flight.
+   * Resolves with the number of records that applications on this peer have in flight, once the acknowledgements of
+   * all other records are written.
    */
   async unsettledHere(): Promise<number> {
-    await this.#core.opened?.deliveryLog.written()
-    return (this.#core.opened?.dispatcher.inFlightHere ?? 0) + (this.#core.sharing.borrowed?.inFlight.length ?? 0)
+    const { opened, sharing } = this.#core
+    const unsettled = (opened?.dispatcher.inFlightHere ?? 0) + (sharing.borrowed?.inFlight.length ?? 0)
+    await opened?.deliveryLog.written()
+    return unsettled
   }
 
   /**

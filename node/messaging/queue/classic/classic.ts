@@ -206,13 +206,17 @@ export class ClassicQueue implements QueueBackend {
     return this.#parts.receiver.readyCount.get(async () => (await this.counts()).ready)
   }
 
-  async currentCounts(unsettled: number | undefined): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
-    await this.#parts.member.level()
+  async currentCounts(unsettled: number | undefined, tries = 2): Promise<Pick<QueueCounts, 'ready' | 'inFlight'>> {
+    const { member, rules, name } = this.#parts
+    await member.level()
     const counts = await this.counts()
     // With `keepInFlight`, a record stays in flight after its consumer has left, until its visibility timeout ends.
     // `unsettled` does not include such records, so it cannot be used in that case.
     if (unsettled === undefined || counts.settings.keepInFlight) return counts
-    return sharesOf(counts.records, unsettled, counts.delayed)
+    // A record that was acknowledged since the survey would be subtracted twice, and the queue could seem empty.
+    const still = unsettled === 0 ? 0 : ((await rules.usage.survey(name, 'messages')).unsettled ?? 0)
+    if (still < unsettled && tries > 1) return this.currentCounts(still, tries - 1)
+    return sharesOf(counts.records, Math.min(unsettled, still), counts.delayed)
   }
 
   events(): AsyncIterable<GroupEvent> {
