@@ -118,7 +118,8 @@ export class Borrower {
 
   grant(credit: number): void {
     this.#granted += credit
-    if (!this.#isGranting) this.#tellGranted().catch(this.#onFailed)
+    // Before the first join, the group may not exist yet. The first request for records brings the credit.
+    if (!this.#isGranting && this.#generation !== undefined) this.#tellGranted().catch(this.#onFailed)
   }
 
   resume(): void {
