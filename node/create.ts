@@ -12,7 +12,7 @@ import { expecting, isSystemError } from './base/tasks.ts'
 import type { Peer } from './base/types.ts'
 import { isLoopback } from './network/host/address.ts'
 import { DnsDiscovery } from './network/host/dns-discovery.ts'
-import { allowedMemoryBytes, collectGarbage, usedMemoryBytes } from './network/host/memory.ts'
+import { allowedMemoryBytes, collectGarbage, heapMemory, usedMemoryBytes } from './network/host/memory.ts'
 import { Rendezvous } from './network/host/rendezvous.ts'
 import {
   stopwatch,
@@ -55,6 +55,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     isBusy: systemIsBusy,
     load: systemLoad(),
     memory: () => ({ memoryBytes: usedMemoryBytes(), memoryBytesMax: allowedMemoryBytes() }),
+    heap: heapMemory,
     collectGarbage,
     openFiles,
     log,

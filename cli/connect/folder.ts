@@ -7,6 +7,7 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
+import { isNoSpace } from '../../node/base/tasks.ts'
 import { GrapevineError } from '../../node/index.ts'
 import { shellWord, tell, tellIfUnexpected } from '../output.ts'
 
@@ -106,7 +107,7 @@ async function hasRoomFor(folder: string, announcement: Announcement): Promise<b
     await writeAll(folder, announcement)
     return true
   } catch (error) {
-    if (['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) return false
+    if (isNoSpace(error)) return false
     throw error
   }
 }

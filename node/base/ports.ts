@@ -230,6 +230,7 @@ export interface Ports<C extends Timers = Clock> {
   load?: (() => number) | undefined
   /** Returns the memory that the process uses, and the memory that it may use. */
   memory?(): { memoryBytes: number; memoryBytesMax: number }
+  heap?: (() => { bytes: number; bytesMax: number }) | undefined
   collectGarbage?: (() => void) | undefined
   meter?: Meter
   tracer?: Tracer

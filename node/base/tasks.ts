@@ -2,6 +2,7 @@
  * Owns the work that no caller awaits. Each peer has one owner, `clock.tasks`, which reports unexpected errors and is
  * awaited when the peer closes. See docs/internals/contributing.md, "Promises and errors".
  */
+import { constants } from 'node:os'
 import { closedError, type ErrorCode } from './errors.ts'
 import { limits } from './limits.ts'
 import type { Clock, Timers } from './ports.ts'
@@ -19,6 +20,12 @@ export type Expected = readonly (
 export function isSystemError(error: unknown): boolean {
   const { code, syscall } = Object(error)
   return syscall !== undefined || /^(E[A-Z\d]+|LEVEL_.*)$/.test(code)
+}
+
+/** libuv has no name for EDQUOT, so Node reports only its number: 122 on Linux, and 69 on macOS. */
+export function isNoSpace(error: unknown): boolean {
+  const { code, errno } = Object(error)
+  return code === 'ENOSPC' || code === 'EDQUOT' || errno === -constants.errno.EDQUOT
 }
 
 /** The disk is full, failing or closed. Reads and the state database reject with the system's own errors. */

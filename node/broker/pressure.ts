@@ -16,6 +16,7 @@ export interface PressureOptions {
   presence: Pick<Presence, 'onChange'>
   clock: Clock
   memory: Ports['memory']
+  heap?: Ports['heap']
   collectGarbage?: Ports['collectGarbage']
   /** The watermark. The default is a share of the memory that the process may use. */
   memoryBytesMax: number | undefined
@@ -85,15 +86,28 @@ export class Pressure {
     const collectEvery = Math.ceil(limits.memoryCollectMs / limits.memoryMeasureMs)
     if (this.#memoryAlarm !== undefined && ++this.#blockedMeasurements % collectEvery === 0) collectGarbage?.()
     const bytes = memory?.().memoryBytes ?? 0
-    if (bytes > max) {
-      const reason = `The process uses ${mebibytes(bytes)} of memory, above its watermark of ${mebibytes(max)}. Publishers are blocked until it uses less. Let consumers catch up, or raise --max-memory.`
+    // Much of a full heap may be garbage.
+    if (this.#memoryAlarm === undefined && this.#heapShare() > 1) collectGarbage?.()
+    const heapShare = this.#heapShare()
+    if (bytes > max || heapShare > 1) {
+      const [cause, option] =
+        bytes > max
+          ? [`The process uses ${mebibytes(bytes)} of memory, above its watermark of ${mebibytes(max)}`, '--max-memory']
+          : ['The JavaScript heap is nearly full', '--max-old-space-size in NODE_OPTIONS']
+      const reason = `${cause}. Publishers are blocked until it uses less. Let consumers catch up, or raise ${option}.`
       this.#memoryAlarm ??= { end: onLimit('memoryWatermarkShare', reason), lifted: Promise.withResolvers() }
-    } else if (bytes < max * limits.memoryLiftShare) {
+    } else if (bytes < max * limits.memoryLiftShare && heapShare < limits.memoryLiftShare) {
       this.#memoryAlarm?.end()
       this.#memoryAlarm?.lifted.resolve()
       this.#memoryAlarm = undefined
     }
     this.#update()
+  }
+
+  /** Returns the use of the heap as a share of its watermark. */
+  #heapShare(): number {
+    const heap = this.#options.heap?.()
+    return heap === undefined ? 0 : heap.bytes / (heap.bytesMax * limits.memoryHeapShare)
   }
 
   #update(): void {

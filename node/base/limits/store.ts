@@ -33,6 +33,10 @@ export const storeLimits = {
    */
   memoryWatermarkShare: 0.8,
   memoryLiftShare: 0.95,
+  /** Publishers are also blocked above this share of V8's heap limit. The rest absorbs a burst, and garbage. */
+  memoryHeapShare: 0.7,
+  /** How often a peer reads the memory limit of its container. */
+  memoryLimitReadMs: 10 * second,
   /** How often a peer measures its memory. */
   memoryMeasureMs: 500,
   /** How often a peer that is above its memory watermark collects garbage. */

@@ -127,6 +127,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     presence,
     clock,
     memory: ports.memory,
+    heap: ports.heap,
     collectGarbage: ports.collectGarbage,
     memoryBytesMax: options.maxMemoryBytes,
     onLimit: events.onLimit,

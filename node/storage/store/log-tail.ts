@@ -2,7 +2,7 @@
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { DiskFile } from '../../base/ports.ts'
-import { diskErrors, expecting, isSystemError } from '../../base/tasks.ts'
+import { diskErrors, expecting, isNoSpace, isSystemError } from '../../base/tasks.ts'
 import { indexPathOf, segmentPath } from './folder.ts'
 import { fileHeader, fileHeaderBytes } from './frame.ts'
 import type { LogIndex } from './log-index.ts'
@@ -187,7 +187,7 @@ export function isDiskFull(error: unknown): boolean {
   const { code, message } = (error ?? {}) as NodeJS.ErrnoException
   // LevelDB uses one error code for all I/O failures, so only the message identifies a full disk.
   if (code === 'LEVEL_IO_ERROR') return /no space left|quota exceeded/i.test(message ?? '')
-  return code === 'ENOSPC' || code === 'EDQUOT'
+  return isNoSpace(error)
 }
 
 /** Converts an error from the disk or the state database to a `GrapevineError`. Returns other errors unchanged. */
