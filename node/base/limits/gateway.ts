@@ -245,6 +245,10 @@ export const gatewayLimits = {
    */
   httpHeadersMs: 15 * second,
   httpRequestMs: 60 * second,
+  /** How long an idle HTTP connection stays open. A proxy that keeps it for longer may answer with 502. */
+  httpIdleMs: 72 * second,
+  /** The size of an HTTP request's headers, to which a login proxy adds its cookies. More gets status 431. */
+  httpHeaderBytesMax: 64 * KiB,
 
   /** Aliases for some of the limits above. Earlier releases exported these names. */
   amqpConnectionsMax: client.connectionsMax,

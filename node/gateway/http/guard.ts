@@ -2,7 +2,7 @@
  * Reads the addresses of HTTP ports and the headers of their requests. Listening on loopback is not enough protection,
  * because any website can make a browser send requests there. A request must therefore meet two conditions:
  * - Its `Host` header names a loopback address. This prevents DNS rebinding. Other ports accept any host.
- * - Its `Origin` header, if present, does not name another site.
+ * - Its `Origin` header, if present, does not name another site than the peer or its reverse proxy.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
@@ -45,10 +45,12 @@ export function isLoopbackClient(address: string): boolean {
   return isLoopback(address.replace(/^::ffff:/, ''))
 }
 
+const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip']
+
 /** Whether the client is on this machine. Headers can only lower the trust, by revealing a proxy on this machine. */
 export function isLocal({ socket, headers }: IncomingMessage): boolean {
-  const isForwarded = ['forwarded', 'x-forwarded-for', 'x-real-ip'].some((name) => name in headers)
-  const host = authorityOf(`http://${headers.host ?? ''}`)?.name ?? ''
+  const isForwarded = proxyHeaders.some((name) => name in headers) || namesOtherHost(headers)
+  const host = hostNameOf(headers.host) ?? ''
   return isLoopbackClient(socket.remoteAddress ?? '') && isLoopback(host) && !isForwarded
 }
 
@@ -61,6 +63,8 @@ export interface RequestHeaders {
   host?: string | undefined
   origin?: string | undefined
   authorization?: string | undefined
+  'sec-fetch-site'?: string | undefined
+  'x-forwarded-host'?: string | string[] | undefined
   'sec-websocket-protocol'?: string | undefined
 }
 
@@ -73,29 +77,37 @@ const tokenProtocol = 'token.'
 
 /** Returns the reason for refusing a request, or undefined if the request is allowed. */
 export function refusalOf(headers: RequestHeaders, isOnLoopback: boolean): Refusal | undefined {
-  const host = authorityOf(`http://${headers.host ?? ''}`)
-  if (!host || (isOnLoopback && !isLoopback(host.name)))
+  const host = hostNameOf(headers.host)
+  if (!host || (isOnLoopback && !isLoopback(host)))
     return { status: 403, message: 'the Host header names no loopback address' }
-  if (headers.origin !== undefined && authorityOf(headers.origin)?.whole !== host.whole) {
-    return { status: 403, message: 'requests from pages of other origins are refused' }
-  }
-  return undefined
+  if (!isForeignPage(headers)) return undefined
+  const advice = "A reverse proxy must pass on the browser's host and port in X-Forwarded-Host"
+  return { status: 403, message: `requests from pages of other origins are refused. ${advice}` }
 }
 
-type Authority = { name: string; whole: string } | undefined
-
-/** The last URL that was parsed, and the result. They are cached because most requests have the same host. */
-let lastRead: { url: string; authority: Authority } | undefined
-
-function authorityOf(url: string): Authority {
-  if (lastRead?.url !== url) lastRead = { url, authority: readAuthority(url) }
-  return lastRead.authority
+/**
+ * Whether a page of another site has caused the request. A reverse proxy changes `Host`, so two other headers count
+ * too. Such a page cannot set `Sec-Fetch-Site`, and would need a permission by CORS to set `X-Forwarded-Host`.
+ */
+export function isForeignPage(headers: RequestHeaders): boolean {
+  if (!namesOtherHost(headers) || headers['sec-fetch-site'] === 'same-origin') return false
+  const [host] = headers['x-forwarded-host']?.toString().split(',') ?? []
+  return namesOtherHost({ origin: headers.origin, host })
 }
 
-function readAuthority(url: string): Authority {
-  if (!URL.canParse(url)) return undefined
-  const { hostname, host } = new URL(url)
-  return { name: hostname.replace(/^\[|\]$/g, ''), whole: host }
+/** The origin's scheme decides which port is the default. */
+function namesOtherHost({ origin, host = '' }: RequestHeaders): boolean {
+  if (origin === undefined) return false
+  const page = URL.parse(origin)
+  return page === null || page.host !== URL.parse(`${page.protocol}//${host.trim()}`)?.host
+}
+
+/** The last `Host` header that was parsed, and the result. They are cached because most requests have the same host. */
+let lastRead: { host: string; name: string | undefined } | undefined
+
+function hostNameOf(host = ''): string | undefined {
+  if (lastRead?.host !== host) lastRead = { host, name: URL.parse(`http://${host}`)?.hostname.replace(/^\[|\]$/g, '') }
+  return lastRead.name
 }
 
 export function basicCredentialsIn(authorization = ''): { name: string; password: string } | undefined {

@@ -1,7 +1,9 @@
 /** Serves the routes for metrics and health checks on a separate read-only address. */
 import { type FastifyInstance, fastify } from 'fastify'
 import { GrapevineError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
+import { behindFront } from '../kit/http-front.ts'
 import { monitorApi } from './api/monitor.ts'
 import { failureOf } from './failures.ts'
 import { parseHostPort } from './guard.ts'
@@ -20,7 +22,7 @@ export interface Monitor extends AsyncDisposable {
  */
 export async function startMonitor({ peer, listen }: { peer: Peer; listen: string }): Promise<Monitor> {
   const where = parseHostPort(listen, 'monitor')
-  const app = fastify({ ...withoutSchemas, logger: false, forceCloseConnections: true })
+  const app = fastify({ ...withoutSchemas, ...behindFront({ connectionsMax: limits.clientConnectionsMax }) })
   register(app, monitorApi, monitorHandlers(peer))
   app.setErrorHandler((error, _request, reply) => reply.code(500).send(failureOf(error)))
   try {

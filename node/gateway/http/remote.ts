@@ -1,11 +1,9 @@
 /** The TLS listener of the HTTP API. It hands its requests to the server of the local listener. */
 import type { Server } from 'node:http'
-import { createServer } from 'node:https'
 import { limits } from '../../base/limits.ts'
 import { Access } from '../access.ts'
 import type { Broker } from '../contract.ts'
-import { httpTimeouts } from '../kit/http-timeouts.ts'
-import { trackSockets } from '../kit/listener.ts'
+import { createFront } from '../kit/http-front.ts'
 import type { GatewayOptions } from './server.ts'
 
 /** Throws `InvalidOption` for an invalid address or certificate, and `ListenFailed`. */
@@ -16,14 +14,12 @@ export async function listenForRemote(
 ): Promise<{ endpoint: string; close(): void }> {
   // `ApiLogins` checks the logins. The token works without users, so `Access` must not insist on any.
   const access = await Access.open('The API', { listen, tls: { cert, key }, anonymous: true }, broker)
-  const server = createServer({ ...httpTimeouts, ...access.certificate })
-  server.maxConnections = limits.clientConnectionsMax
+  const server = createFront({ certificate: access.certificate, connectionsMax: limits.clientConnectionsMax })
   for (const event of ['request', 'upgrade']) server.on(event, (...parts) => local.emit(event, ...parts))
-  const destroySockets = trackSockets(server)
   const close = () => {
     access.close()
     server.close()
-    destroySockets()
+    server.closeAllConnections()
   }
   try {
     const address = await access.listen(server)

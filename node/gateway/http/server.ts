@@ -7,7 +7,7 @@ import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { brokerOf } from '../contract.ts'
-import { httpTimeouts } from '../kit/http-timeouts.ts'
+import { behindFront } from '../kit/http-front.ts'
 import { hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
 import { api } from './api/api.ts'
@@ -85,11 +85,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     ...(decorate === undefined && withoutSchemas),
     logger: false,
     bodyLimit: limits.apiBodyBytesMax,
-    forceCloseConnections: true,
-    http: httpTimeouts,
-    requestTimeout: httpTimeouts.requestTimeout,
+    ...behindFront({ connectionsMax: limits.clientConnectionsMax }),
   })
-  app.server.maxConnections = limits.clientConnectionsMax
 
   const logins = new ApiLogins(token, local)
 
@@ -128,7 +125,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     if (await waiting?.then(() => hasLeft(raw)))
       throw new GrapevineError('ApiFailed', 'the client has left', { status: 408 })
     if (publishes) await local?.pressure.admitRequest()
-    if (headers.upgrade !== undefined && app.websocketServer.clients.size >= limits.apiSocketsMax)
+    if (request.ws && app.websocketServer.clients.size >= limits.apiSocketsMax)
       throw new GrapevineError('ApiFailed', `${limits.apiSocketsMax} connections are open`, { status: 503 })
   })
   app.addHook('onSend', async (_request, reply) => {

@@ -1,11 +1,11 @@
 /** Runs an HTTP API on a port of its own, over TLS if there is a certificate. */
-import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http'
-import { createServer as createSecureServer, type ServerOptions } from 'node:https'
+import type { IncomingMessage, RequestListener, Server } from 'node:http'
+import type { ServerOptions } from 'node:https'
 import type { Access } from '../access.ts'
 import type { Broker } from '../contract.ts'
 import type { Served } from '../served.ts'
-import { httpTimeouts } from './http-timeouts.ts'
-import { type OpenServer, trackSockets } from './listener.ts'
+import { closeFront, createFront } from './http-front.ts'
+import type { OpenServer } from './listener.ts'
 import { beforeRequest, hasLeft, Stalls } from './stalls.ts'
 
 export interface HttpApi {
@@ -39,20 +39,11 @@ export async function serveHttpApi(api: HttpApi): Promise<OpenServer> {
     answering.catch(broker.clock.tasks.reporting('answer a request'))
   }
   const { certificate } = access
-  const options = { ...httpTimeouts, ...api.options }
-  const server =
-    certificate === undefined
-      ? createServer(options, onRequest)
-      : createSecureServer({ ...options, ...certificate }, onRequest)
-  server.maxConnections = api.connectionsMax
-  const destroySockets = trackSockets(server)
+  const server = createFront({ ...api, certificate }, onRequest)
   api.prepare?.(server)
-  const close = async () => {
-    const closed = new Promise((resolve) => server.close(resolve))
+  const close = () => {
     stalls.close()
-    await api.close()
-    destroySockets()
-    await closed
+    return closeFront(server, () => api.close())
   }
   const address = await access.listen(server).catch(async (error) => {
     await close()

@@ -6,7 +6,8 @@ import type { CallerJson } from '../http/api/page.ts'
 import type { Failure } from '../http/failures.ts'
 import { me } from './me.ts'
 
-const tokenKey = 'grapevine token'
+/** A reverse proxy can publish the consoles of several peers under one host, each under its own path. */
+const tokenKey = `grapevine token${location.pathname === '/' ? '' : ` ${location.pathname}`}`
 
 export class ApiError extends Error {
   readonly status: number
@@ -84,7 +85,7 @@ async function ask<T>(path: string, options: RequestInit & { headers?: Record<st
   let response: Response
   let answer: unknown
   try {
-    response = await fetch(path, {
+    response = await fetch(`.${path}`, {
       ...options,
       signal,
       headers: { ...options.headers, authorization: `Bearer ${token}` },

@@ -11,6 +11,7 @@ import { isReadOnly } from '../../broker/accounts.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
 import { reportChange } from '../http/changes.ts'
+import { isForeignPage } from '../http/guard.ts'
 import { readBody, serveHttpApi } from '../kit/http-server.ts'
 import type { Login } from '../kit/login.ts'
 import { certifiedNameOf } from '../kit/stream.ts'
@@ -101,15 +102,13 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
         respond(response, status, { reason })
       })
   }
-  // Java's own HTTP client offers an upgrade to HTTP/2 with ordinary requests, which must be answered as usual.
-  const shouldUpgradeCallback = ({ headers }: IncomingMessage) => headers.upgrade?.toLowerCase() === 'websocket'
   const webSockets = new WebSockets({ broker, access, served }, messageBytesMax)
   return serveHttpApi({
     ...{ broker, access, served, onRequest },
     unavailable: (reason) => ({ reason }),
     connectionsMax: limits.clientConnectionsMax,
     // A client certificate is optional, because clients without one log in with a password.
-    options: { shouldUpgradeCallback, requestCert: access.certificate?.ca !== undefined, rejectUnauthorized: false },
+    options: { requestCert: access.certificate?.ca !== undefined, rejectUnauthorized: false },
     prepare: (server) =>
       server.on('upgrade', (request, socket, head) => webSockets.accept(request, socket as Socket, head)),
     close: () => webSockets.close(),
@@ -124,9 +123,9 @@ function viewerOf(login: Login, route: string, { checkAllowAutoCreation }: Call[
 }
 
 async function loginOf(access: Access, { headers, socket }: IncomingMessage): Promise<Login> {
-  const { origin, host, authorization } = headers
+  const { authorization } = headers
   // Check the origin even with a password, because a browser sends a remembered password for other sites too.
-  if (origin !== undefined && URL.parse(origin)?.host !== host) refuse(403, 'Pages of other origins are refused')
+  if (isForeignPage(headers)) refuse(403, 'Pages of other origins are refused')
   const refusal = access.isOpen ? access.refusalOf(headers) : undefined
   if (refusal !== undefined) refuse(refusal.status, refusal.message)
   const [name, address] = [authorization ? undefined : certifiedNameOf(socket), socket.remoteAddress ?? '']

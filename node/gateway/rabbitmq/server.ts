@@ -3,8 +3,7 @@
  * configured, each request needs the password of a user with a tag. Requests from web pages of other origins are
  * rejected. See docs/protocols/amqp.md.
  */
-import { createServer, type IncomingMessage } from 'node:http'
-import { createServer as createSecureServer } from 'node:https'
+import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { fastify } from 'fastify'
 import { ZodError, z } from 'zod'
@@ -19,9 +18,9 @@ import { adoptQueues } from '../amqp091/queues.ts'
 import type { AmqpOptions, AmqpServer } from '../amqp091/server.ts'
 import { type Broker, brokerOf } from '../contract.ts'
 import { reportChange } from '../http/changes.ts'
+import { basicCredentialsIn, isForeignPage } from '../http/guard.ts'
 import { withoutSchemas } from '../http/route.ts'
-import { httpTimeouts } from '../kit/http-timeouts.ts'
-import { trackSockets } from '../kit/listener.ts'
+import { behindFront } from '../kit/http-front.ts'
 import { beforeRequest, hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
 import { addClusterRoutes } from './cluster-routes.ts'
@@ -54,16 +53,10 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
   const app = fastify({
     ...withoutSchemas,
     bodyLimit: limits.apiBodyBytesMax,
-    forceCloseConnections: true,
+    ...behindFront({ certificate, connectionsMax: limits.rabbitmqConnectionsMax }),
     // A name has up to 255 bytes, and percent-encoding needs up to three characters for each byte.
     routerOptions: { maxParamLength: 3 * limits.routeBytesMax, ignoreTrailingSlash: true },
-    serverFactory: (answer) =>
-      certificate === undefined
-        ? createServer(httpTimeouts, answer)
-        : createSecureServer({ ...httpTimeouts, ...certificate }, answer),
   })
-  app.server.maxConnections = limits.rabbitmqConnectionsMax
-  const destroySockets = trackSockets(app.server)
   app.removeAllContentTypeParsers()
   // Parse every body as JSON, regardless of its content type. Some clients send JSON without a content type, and some
   // declare a content type for an empty body.
@@ -98,7 +91,7 @@ export async function serveRabbitmqApi(options: AmqpOptions): Promise<AmqpServer
     stalls.close()
     access.close()
     const closed = app.close()
-    destroySockets()
+    app.server.closeAllConnections()
     await closed
   }
   await app.listen(where).catch(async (error) => {
@@ -132,13 +125,11 @@ async function callerOf(access: Access, broker: Broker, { headers, socket }: Inc
   }
   // Check the origin even though a password is required. A browser that has remembered the password also sends it with
   // requests that other sites trigger.
-  const { origin, host, authorization = '' } = headers
-  if (origin !== undefined && (!URL.canParse(origin) || new URL(origin).host !== host))
-    throw new AmqpError('ACCESS_REFUSED', 'requests from pages of other origins are refused')
+  const { authorization = '' } = headers
+  if (isForeignPage(headers)) throw new AmqpError('ACCESS_REFUSED', 'requests from pages of other origins are refused')
   // If the request has no credentials, reply with status 401. Many clients send their password only after a 401.
   if (authorization === '') throw loginRefusal('PLAIN')
-  const [, name = '', password = ''] =
-    /^([^:]*):(.*)$/s.exec(Buffer.from(authorization.replace(/^Basic /i, ''), 'base64').toString()) ?? []
+  const { name = '', password = '' } = basicCredentialsIn(authorization) ?? {}
   const address = socket.remoteAddress ?? ''
   const login = await access.loginLimit.attempt(address, name, () => access.logins.logIn({ name, password }, address))
   if (login === undefined) throw loginRefusal('PLAIN')

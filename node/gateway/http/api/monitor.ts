@@ -19,4 +19,9 @@ export const monitorApi = {
     needs: 'login',
     answers: answer<{ state: string; friends: number }>('{ state, friends }'),
   },
+  'GET /readyz/consumers': {
+    summary: 'Like `/readyz`, but returns 200 while the disk is full, because consumers must connect to free it.',
+    needs: 'login',
+    answers: answer<{ state: string; friends: number }>('{ state, friends }'),
+  },
 } satisfies Definitions
