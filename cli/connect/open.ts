@@ -80,7 +80,7 @@ export function inside(peer: Peer, namespace: Namespace): Peer {
   })
 }
 
-/** Retries `open` while the data directory is locked, because a starting peer locks it before its API answers. */
+/** Retries `open` while the data directory is locked or its peer is silent, as a starting or busy peer is. */
 export async function retryWhileInUse<T>(
   open: () => Promise<T>,
   stop: AbortSignal,
@@ -91,8 +91,10 @@ export async function retryWhileInUse<T>(
     try {
       return await open()
     } catch (error) {
-      if (!isError(error, 'FolderInUse') || stop.aborted || Date.now() > end || (await isHopeless())) throw error
-      if (!isTold) note(`${error.data.folder} is in use: trying again for ${folderRetryMs / 1_000} s`)
+      const isLocked = isError(error, 'FolderInUse')
+      if (!(isLocked || isSilence(error)) || stop.aborted || Date.now() > end || (await isHopeless())) throw error
+      const what = isLocked ? `${error.data.folder} is in use` : 'the peer does not answer'
+      if (!isTold) note(`${what}: trying again for ${folderRetryMs / 1_000} s`)
     }
     await sleep(200)
   }
@@ -199,9 +201,17 @@ export async function withRunningApi<T>(
     return await act(running)
   } catch (error) {
     // After a crash, another program may have the process id. If a peer does run, it holds the directory's lock.
-    if (isError(error, 'ApiFailed') && error.data.status === 0) return undefined
-    throw error
+    if (!isError(error, 'ApiFailed') || error.data.status !== 0) throw error
+    if (!isSilence(error)) return undefined
+    const sentence = `the peer in ${folder} does not answer. It may be overloaded or suspended: try again, or run \`grapevine doctor\``
+    throw new GrapevineError('ApiFailed', sentence, { status: 0 }, error.cause)
   }
+}
+
+/** Whether a peer has accepted the connection, and not answered in time. */
+function isSilence(error: unknown): boolean {
+  for (let each = error; each instanceof Error; each = each.cause) if (each.name === 'TimeoutError') return true
+  return false
 }
 
 /** Waits until the temporary peer is connected to another peer. Returns false if it finds none in time. */

@@ -234,8 +234,9 @@ test('a doctor names what cannot be prepared on any machine', () => {
     }).map(({ severity, cause }) => `${severity} ${cause}`)
   assert.equal(refusals('does not share our cluster secret, or is not a Grapevine peer'), ['wrong other-mesh-secret'])
   assert.equal(refusals('does not share our cluster secret, was looking for another peer, or gave up waiting'), [
-    'risk other-mesh-secret',
+    'risk handshake-broke-off',
   ])
+  assert.equal(refusals('does not share our cluster secret, or is not a Grapevine peer', 900_000), [])
   assert.equal(
     refusals('does not share our cluster secret, was looking for another peer, or gave up waiting', 900_000),
     [],

@@ -2,8 +2,6 @@ import type { JoinStatus, PeerStatus } from '../types.ts'
 import type { Facts } from './facts.ts'
 import { type Finding, risk, wrong } from './finding.ts'
 
-/** A refused connection is reported for this long, because its cause may have been fixed since. */
-const recentMs = 600_000
 /** A running peer with another secret dials again within this time, because its back-off is at most 30 seconds. */
 const retryMs = 45_000
 const isLoopback = (address: string) => /^\/ip4\/127\.|^\/ip6\/::1\//.test(address)
@@ -27,23 +25,33 @@ export function connectionFindings({ status, mesh = [], at }: Facts): Finding[] 
   ]
 }
 
-function secretFindings({ troubles }: PeerStatus, at: number): Finding[] {
-  const refused = troubles.findLast(
-    (each) =>
-      each.type === 'refused' &&
-      /(mesh|cluster) secret/.test(each.reason) &&
-      at - each.time < (isAmbiguous(each.reason) ? retryMs : recentMs),
-  )
-  if (refused?.type !== 'refused') return []
-  const finding = isAmbiguous(refused.reason) ? risk : wrong
+/** A refusal that has not recurred has lost its cause. */
+function secretFindings({ troubles, joins }: PeerStatus, at: number): Finding[] {
+  const isJoined = (refused: string) =>
+    joins.some(({ address, state }) => state === 'friend' && withoutId(address) === withoutId(refused))
+  const recent = troubles
+    .flatMap((each) => (each.type === 'refused' && at - each.time < retryMs ? each : []))
+    .filter(({ address, reason }) => /secret/.test(reason) && !isJoined(address))
+  const [certain, last] = [recent.findLast(({ reason }) => !isAmbiguous(reason)), recent.at(-1)]
+  if (certain !== undefined)
+    return [
+      wrong(
+        'other-mesh-secret',
+        `The peer at ${certain.address} ${certain.reason}.`,
+        'This is expected if a rotation of the secret has locked out one of the two peers. Otherwise, start both peers with the same cluster secret (--mesh or GRAPEVINE_MESH), or join with an invite from `grapevine invite`.',
+      ),
+    ]
+  if (last === undefined) return []
   return [
-    finding(
-      'other-mesh-secret',
-      `The peer at ${refused.address} ${refused.reason}.`,
-      'This is expected if a rotation of the secret has locked out one of the two peers. Otherwise, start both peers with the same cluster secret (--mesh or GRAPEVINE_MESH), or join with an invite from `grapevine invite`.',
+    risk(
+      'handshake-broke-off',
+      `A peer at ${last.address} began to connect, and broke off. This is usual after a pause, or when an address has passed to another peer.`,
+      'If this finding stays, run `grapevine doctor` on that peer, which knows the reason.',
     ),
   ]
 }
+
+const withoutId = (address: string) => address.replace(/\/p2p\/\w+$/, '')
 
 /** An incoming handshake also breaks off if the remote peer abandons its dial, or was dialling an earlier peer. */
 function isAmbiguous(reason: string): boolean {

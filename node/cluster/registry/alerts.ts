@@ -3,13 +3,14 @@ import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import type { Entry } from './entry.ts'
 
 export interface AlertOptions {
   clock: Clock
   /** Reports that a limit was reached. Call the returned function when the problem ends. */
   onLimit(limit: string, reason: string): () => void
-  onSkipped(skipped: { entry: string; author?: PeerId; reason: string }): void
+  onSkipped(skipped: { entry: string; author?: PeerId; reason: string }): () => void
 }
 
 const advice = 'Delete queues, exchanges, bindings or logs that are not needed.'
@@ -21,13 +22,22 @@ export class RegistryAlerts {
   #endOverfull: (() => void) | undefined
   #lateToldAt = Number.NEGATIVE_INFINITY
   #isOldVersionTold = false
+  /** Ends the report of each skipped entry. */
+  readonly #skipped = new Map<string, () => void>()
 
   constructor(options: AlertOptions) {
     this.#options = options
   }
 
   skipped({ name, author }: { name: string; author?: PeerId }, reason: string): void {
-    this.#options.onSkipped({ entry: shownName(name), ...(author && { author }), reason })
+    this.onUsable(name)
+    const end = this.#options.onSkipped({ entry: shownName(name), ...(author && { author }), reason })
+    setBounded(this.#skipped, name, end, limits.troublesMax)
+  }
+
+  onUsable(name: string): void {
+    this.#skipped.get(name)?.()
+    this.#skipped.delete(name)
   }
 
   /** Reports that the registry is full, and returns the error to throw to the caller that tried to write. */

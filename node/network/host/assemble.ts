@@ -85,6 +85,7 @@ export async function assemble(options: LibraryOptions): Promise<HostLibp2p> {
     encrypted: new WeakSet(),
     twins: new WeakSet(),
     wrongPeers: new WeakSet(),
+    cutOff: new WeakSet(),
   }
   return createLibp2p({
     start: false,

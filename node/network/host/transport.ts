@@ -9,6 +9,7 @@ import { Socket } from 'node:net'
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import { limits } from '../../base/limits.ts'
 import type { Clock, NetworkParts } from '../../base/ports.ts'
+import { isSystemError } from '../../base/tasks.ts'
 import { setRecent } from '../../base/wire/maps.ts'
 import { isRelayed, withoutPeerId } from './address.ts'
 import { onWritten } from './frame-memory.ts'
@@ -29,7 +30,7 @@ export type OnRefused = (address: string, reason: string) => void
 /** Explanations of a failed handshake. The accepting side sees only that the handshake broke off, and not why. */
 const reasons = {
   mesh: 'does not share our cluster secret, or is not a Grapevine peer',
-  brokenOff: 'does not share our cluster secret, was looking for another peer, or gave up waiting',
+  brokenOff: 'broke off the handshake: it gave up waiting, was looking for another peer, or has another secret',
   identity: 'is another peer than the address names: take a new invite',
   greeting: 'is not a Grapevine peer',
 }
@@ -49,6 +50,8 @@ export interface ConnectionWatch {
   twins: WeakSet<object>
   /** Connections that reached a different peer than the peer id in the dialled address. */
   wrongPeers: WeakSet<object>
+  /** Connections that ended during the encryption handshake. */
+  cutOff: WeakSet<object>
   onTwin: () => void
   onRefused: OnRefused
   /** Unlike `onRefused`, this is not rate-limited. */
@@ -82,7 +85,7 @@ export function takenAddressesIn(failure: unknown): string[] {
 
 export function watchEncrypters(
   factories: readonly EncrypterFactory[],
-  { encrypted, twins, wrongPeers }: ConnectionWatch,
+  { encrypted, twins, wrongPeers, cutOff }: ConnectionWatch,
 ): EncrypterFactory[] {
   return factories.map((factory) => (components) => {
     const encrypter = factory(components)
@@ -92,6 +95,7 @@ export function watchEncrypters(
         encrypted.add(connection)
         const secured: { isTwin?: boolean } = await secure(connection, options).catch((error) => {
           if (error.name === 'UnexpectedPeerError') wrongPeers.add(connection)
+          else if (/EOF|Reset|Stream|Abort|Timeout/.test(error.name) || isSystemError(error)) cutOff.add(connection)
           throw error
         })
         if (secured.isTwin) twins.add(connection)
@@ -152,6 +156,9 @@ async function upgrade<T>(
     const address = connection.remoteAddr.toString()
     // The relay has checked the secret of both sides, so a relayed handshake fails only because the circuit broke.
     if (isRelayed(address)) throw new Error('the relayed connection broke off', { cause: error })
+    // A side that has waited too long closes the connection, which says nothing about its secret.
+    if (connection.direction === 'outbound' && watch.cutOff.has(connection))
+      throw new Error('it closed the connection during the handshake', { cause: error })
     const cause = causeOf(connection, watch)
     const reason = reasons[cause]
     if (connection.direction === 'outbound') watch.onHandshakeFailed?.({ address, cause, reason })

@@ -167,6 +167,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       ...userKinds,
     ],
     onEntry: (entry) => {
+      entries.alerts.onUsable(entry.name)
       exchange.onEntry(entry)
       production.onChange()
       if (entry.author !== host.id && entries.isRouting(entry)) view.changes++
@@ -181,7 +182,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     },
     isHere: (peer) => absences.isHere(peer),
     onLimit: events.onLimit,
-    onSkipped: (skipped) => events.emit({ type: 'entry-skipped', ...skipped }),
+    onSkipped: (skipped) => events.report({ type: 'entry-skipped', ...skipped, time: ports.clock.now() }),
   })
   const exchange: RegistryExchange = new RegistryExchange({
     registry: entries,
@@ -406,6 +407,6 @@ function syncEventsOf(assembly: Assembly): ConstructorParameters<typeof Sync>[0]
 }
 
 function removedError(folder: string): GrapevineError<'PeerRemoved'> {
-  const message = `the peer that used ${folder} was removed from its cluster. To join again as a new peer, start with an empty data directory`
+  const message = `the peer that used ${folder} was removed from its cluster. To join again as a new peer, start with an empty data directory, or with --rejoin`
   return new GrapevineError('PeerRemoved', message, { folder })
 }

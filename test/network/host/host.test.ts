@@ -235,7 +235,10 @@ test('another cluster secret is refused on both sides, in words', async ({ use }
   assert.instance(error, Error)
   await until(() => atA.length === 1 && atB.length === 1)
   assert.is(atA[0]?.reason, 'does not share our cluster secret, or is not a Grapevine peer')
-  assert.is(atB[0]?.reason, 'does not share our cluster secret, was looking for another peer, or gave up waiting')
+  assert.is(
+    atB[0]?.reason,
+    'broke off the handshake: it gave up waiting, was looking for another peer, or has another secret',
+  )
   assert.equal([...a.connected(), ...b.connected()], [])
 })
 
