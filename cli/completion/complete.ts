@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import type { Command } from 'commander'
 import type { Peer } from '../../node/index.ts'
 import { connectedPeer, inside, type PlaceOptions } from '../connect/open.ts'

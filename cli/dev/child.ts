@@ -1,28 +1,26 @@
 /** Runs the command of `grapevine dev -- COMMAND`. */
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { isatty } from 'node:tty'
+import { spawn } from 'cross-spawn'
 import { tell } from '../output.ts'
-
-const passedSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const
+import { isWindows, signalTree } from '../process/signal-tree.ts'
+import { onOwnInterrupt } from './interrupt.ts'
 
 /** Resolves with the exit code, as a shell would report it. */
 export async function runChild([program = '', ...args]: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
   // A process group of its own lets us end everything that the command has started. It could not use a terminal.
-  const isWindows = process.platform === 'win32'
   const detached = !isWindows && ![0, 1, 2].some(isatty)
   // The command may announce itself, and the user answer with a signal, before `spawn` has returned.
-  for (const signal of passedSignals) process.on(signal, () => send(signal))
-  const child = spawn(program, args, { env, detached, stdio: 'inherit', shell: isWindows })
+  for (const signal of ['SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => send(signal))
+  if (detached) process.on('SIGINT', () => send('SIGINT'))
+  else onOwnInterrupt(() => send('SIGINT'))
+  // On Windows, this library finds scripts such as `npm.cmd`, and quotes their arguments.
+  const child = spawn(program, args, { env, detached, stdio: 'inherit' })
   const send = (signal: NodeJS.Signals) => {
-    if (!detached || child.pid === undefined) return void child.kill(signal)
-    try {
-      process.kill(-child.pid, signal)
-    } catch (error) {
-      // The group has ended. macOS answers EPERM if only zombies are left.
-      if (!['ESRCH', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
-    }
+    const isTree = detached || (isWindows && child.exitCode === null)
+    if (isTree && child.pid !== undefined) signalTree(child.pid, signal)
+    else child.kill(signal)
   }
   try {
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals]

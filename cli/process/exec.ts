@@ -5,6 +5,7 @@ import { constants } from 'node:os'
 import type { Readable } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
 import { assertRunnable } from './runnable.ts'
+import { isWindows, signalTree } from './signal-tree.ts'
 
 export interface ExecResult {
   output: Buffer
@@ -34,11 +35,11 @@ const stdoutTargets = { stdout: 1, stderr: 2, output: 'pipe' } as const
 
 /**
  * The commands to kill when this process exits. Each has its own process group, so that Ctrl-C reaches only this
- * process.
+ * process. On Windows, a detached command would open a window of its own instead.
  */
 const running = new Set<number>()
 process.once('exit', () => {
-  for (const pid of running) kill(pid)
+  for (const pid of running) signalTree(pid, 'SIGKILL')
 })
 
 /** Resolves when the command ends, even if it leaves background processes. */
@@ -65,7 +66,7 @@ export async function exec(command: string, { value, env, stdout }: ExecOptions)
 function start(command: string, env: ExecOptions['env'], stdout: number | 'pipe'): ChildProcess {
   const stdio: StdioOptions = ['pipe', stdout, 2]
   const startWith = (more: ExecOptions['env']) =>
-    spawn(command, { shell: true, detached: true, env: { ...process.env, ...more }, stdio })
+    spawn(command, { shell: true, detached: !isWindows, env: { ...process.env, ...more }, stdio })
   try {
     return startWith(env)
   } catch (error) {
@@ -103,13 +104,5 @@ function gather(stream: Readable): () => Promise<Buffer> {
     stream.off('data', onData)
     stream.resume()
     return Buffer.concat(pieces)
-  }
-}
-
-function kill(pid: number): void {
-  try {
-    process.kill(-pid, 'SIGKILL')
-  } catch {
-    // The process group has already ended, or has changed its user and is out of reach.
   }
 }

@@ -18,7 +18,8 @@ export function stopSignal(
     asked.abort()
     if (process.stderr.isTTY) note(paint('dim', '\nstopping; once more to stop at once'))
   }
-  for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, onSignal)
+  // Windows has no SIGTERM. Its service managers send Ctrl-C or Ctrl-Break.
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGBREAK'] as const) process.on(name, onSignal)
   process.on('SIGHUP', () => {
     // The shell and the terminal may both send SIGHUP, so a second SIGHUP must not end the process.
     if (!onTerminal) return

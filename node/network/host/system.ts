@@ -1,5 +1,7 @@
 /** The real clock and random number generator. The simulator replaces both. */
+
 import { randomBytes } from 'node:crypto'
+import { performance as nodePerformance } from 'node:perf_hooks'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timers } from '../../base/ports.ts'
 import { warnOfFailure, withTasks } from '../../base/tasks.ts'
@@ -69,7 +71,9 @@ function systemTurn(): Promise<void> {
   })
 }
 
-let watched = performance.eventLoopUtilization()
+/** Bun's global `performance` lacks this function. */
+const { eventLoopUtilization } = nodePerformance
+let watched = eventLoopUtilization()
 let watchedAt = performance.now()
 let load = 0
 
@@ -77,8 +81,8 @@ let load = 0
 function recentLoad(): number {
   const now = performance.now()
   if (now - watchedAt < limits.busyMs) return load
-  load = performance.eventLoopUtilization(watched).utilization
-  watched = performance.eventLoopUtilization()
+  load = eventLoopUtilization(watched).utilization
+  watched = eventLoopUtilization()
   watchedAt = now
   return load
 }
@@ -88,10 +92,10 @@ export function systemIsBusy(): boolean {
 }
 
 export function systemLoad(): () => number {
-  let before = performance.eventLoopUtilization()
+  let before = eventLoopUtilization()
   return () => {
-    const { utilization } = performance.eventLoopUtilization(before)
-    before = performance.eventLoopUtilization()
+    const { utilization } = eventLoopUtilization(before)
+    before = eventLoopUtilization()
     return utilization
   }
 }

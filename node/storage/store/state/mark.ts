@@ -1,7 +1,8 @@
 /**
  * The file `state-mark` repeats the head of the state database, outside its directory. A database that has lost its
  * last writes is consistent in itself, and only the mark shows the loss. The mark follows the database's sync, so it is
- * never ahead of an intact database.
+ * never ahead of an intact database. On macOS, LevelDB's sync leaves the data in the drive's cache. Node syncs the mark
+ * with `F_FULLFSYNC`, which empties that cache, so a vote is durable once its mark is.
  *
  * The file has two slots of one sector each: `length u16 | a Mark as JSON | crc32`. Synced marks go to the first slot,
  * and unsynced marks to the second, so that an unsynced write cannot tear the mark of a vote.
@@ -87,6 +88,7 @@ export class StateMark {
   async #write(slots: Uint8Array[], position: number, isSynced: boolean): Promise<void> {
     this.#file ??= await this.#disk.open(markPath).catch(expecting(isDiskFull))
     await this.#file?.write(slots, position, { isSynced }).catch(expecting(isDiskFull))
+    if (isSynced && this.#disk.syncsLate) await this.#file?.sync().catch(expecting(isDiskFull))
   }
 
   async #read(): Promise<void> {
