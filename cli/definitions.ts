@@ -9,7 +9,7 @@ import {
   type Peer,
   type UserSummary,
 } from '../node/index.ts'
-import { isJson, parseExactly } from './input/document.ts'
+import { isJson, parseExactly, withoutJsonComments } from './input/document.ts'
 import { readTextFile } from './input/text.ts'
 import { tell } from './output.ts'
 
@@ -67,15 +67,17 @@ async function importedLogins(peer: Peer, before: ReadonlyMap<string, UserSummar
 
 /** Rejects with `InvalidOption`. */
 export async function readDefinitions(file: string): Promise<DefinitionsFile> {
-  const text = await readTextFile(file)
+  const text = withoutJsonComments(await readTextFile(file))
   const yaml = await import('yaml')
   let parsed: YamlFile | undefined
   const parse = () => {
-    parsed ??= parseYaml(yaml, text, { merge: true, refusal })
+    parsed ??= parseYaml(yaml, text, { merge: true, refusal: /\.jsonc?$/i.test(file) ? jsonRefusal : refusal })
     return parsed
   }
   const refusal = (line: number | undefined, why: string, cause?: unknown) =>
     new GrapevineError('InvalidOption', `${file}${line ? `:${line}` : ''}: ${why}`, { option: 'definitions' }, cause)
+  // The words of a YAML error mean nothing to the author of a JSON file.
+  const jsonRefusal = (line: number) => refusal(line, 'this is not valid JSON: check its commas, quotes and brackets')
   const fromYaml = () => {
     const { document } = parse()
     try {

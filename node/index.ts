@@ -39,10 +39,11 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 }
 
 /**
- * Connects to a peer that runs in another process, on any machine. Rejects with `ApiFailed` if the peer refuses the
- * connection or does not respond within 5 seconds. Also rejects with `InvalidOption`.
+ * Connects to a peer that runs in another process, on any machine. Without `api`, it uses GRAPEVINE_API and
+ * GRAPEVINE_TOKEN, which `grapevine dev` exports. Rejects with `ApiFailed` if the peer refuses the connection or does
+ * not respond within 5 seconds. Also rejects with `InvalidOption`.
  */
-export async function connectPeer(options: ConnectOptions | LoginOptions): Promise<Peer> {
+export async function connectPeer(options: Partial<ConnectOptions> | LoginOptions = {}): Promise<Peer> {
   const client = await import('./client/client.ts')
   return client.connectPeer(options)
 }

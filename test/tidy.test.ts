@@ -88,6 +88,7 @@ const doors = [
   'node/serve.ts',
   'node/testing.ts',
   'node/pulsar-admin.ts',
+  'node/base/message/where.ts',
   'node/base/namespace.ts',
   'node/base/diagnosis/diagnosis.ts',
   'node/base/ports.ts',

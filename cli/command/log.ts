@@ -16,7 +16,8 @@ import { list, show } from '../log/show.ts'
 import type { Noun } from '../noun/noun.ts'
 import { atLeastOne, count, header, period, start } from '../options/argument.ts'
 import { addKeepingOptions } from '../options/keeping.ts'
-import { rawOption } from '../print/decode.ts'
+import { addKeyOptions } from '../options/sending.ts'
+import { addPrintOptions, addReadOptions } from '../sub/options.ts'
 
 export const log: Noun = {
   name: 'log',
@@ -37,8 +38,7 @@ export const log: Noun = {
     create: {
       description: 'Create a log. Fails if the log exists with other settings than the given ones.',
       define: (command) =>
-        command
-          .argument('<log>')
+        addBacklogOptions(addKeepingOptions(command.argument('<log>')))
           .option(
             '--partitions <n>',
             'the number of partitions. Each partition has its own order (default: 1)',
@@ -155,8 +155,9 @@ export const log: Noun = {
 }
 
 function defineAppend(command: Command): Command {
-  return addSourceOptions(command.argument('<log>').argument('[values...]', valuesDescription))
-    .option('--key <key>', 'the key of every record', argumentOf)
+  addKeyOptions(addSourceOptions(command.argument('<log>').argument('[values...]', valuesDescription)))
+  command.options.find(({ long }) => long === '--key-field')?.conflicts('expect')
+  return command
     .option('--header <name=value>', 'add this header to every record (repeatable)', header)
     .option(
       '--partition <n>',
@@ -191,24 +192,15 @@ function defineAppend(command: Command): Command {
 }
 
 function defineRead(command: Command): Command {
-  return command
-    .argument('<log>')
-    .option(
-      '--from <position>',
-      'where to start: earliest, latest, a duration ago (10m) or a date (default: latest)',
-      start,
-    )
+  return addPrintOptions(addReadOptions(command.argument('<log>'), 'partition'), true)
     .addOption(new Option('--offset <n>', 'start at this offset').argParser(count).conflicts('from'))
     .option('--partition <n>', 'read only this partition (default: all partitions)', count)
     .addOption(
       new Option('--key <key>', 'print only the newest record with this key, and exit')
         .argParser(argumentOf)
-        .conflicts(['from', 'offset', 'partition', 'count', 'idle']),
+        .conflicts(['from', 'last', 'offset', 'partition', 'where', 'count', 'idle', 'timeout']),
     )
     .option('--linearizable', 'with --key: ask a majority of the voters, so that no confirmed append is missed')
-    .option('--count <n>', 'exit after this many records', atLeastOne)
-    .option('--idle <duration>', 'exit when no record has arrived for this long', period)
-    .addOption(rawOption())
     .action(read)
 }
 

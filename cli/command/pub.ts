@@ -1,9 +1,9 @@
-import { type Command, Option } from 'commander'
+import type { Command } from 'commander'
 import type { PublishManyResult } from '../../node/index.ts'
 import { confirmationsFor, findsOthers, openPeer, type PlaceOptions } from '../connect/open.ts'
 import { addSourceOptions, type SourceOptions, sourceOf, valuesDescription } from '../input/source.ts'
-import { argumentOf } from '../input/text.ts'
 import { count, header, period } from '../options/argument.ts'
+import { addKeyOptions } from '../options/sending.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
 import { note, tell, tellCount, tellIfUnexpected, writeJson } from '../output.ts'
 import { warnOfOtherKind } from '../print/publish-warning.ts'
@@ -20,8 +20,7 @@ export function addPub(program: Command): void {
     .description('Publish records to a topic. Exits with 0 only if all records were confirmed.')
     .argument('<topic>')
     .argument('[values...]', valuesDescription)
-    .addOption(new Option('--key <key>', 'the key of every record').argParser(argumentOf).conflicts('keyField'))
-    .option('--key-field <field>', 'read each value as a JSON object, and use this field as the key')
+  addKeyOptions(command)
     .option('--header <name=value>', 'add this header to every record (repeatable)', header)
     .option(
       '--confirm <n>',

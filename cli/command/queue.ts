@@ -12,6 +12,7 @@ import { receive, settle } from '../queue/receive.ts'
 import { send } from '../queue/send.ts'
 import { addAllSettings, addBasicSettings } from '../queue/settings.ts'
 import { list, show } from '../queue/show.ts'
+import { formatOption } from '../sub/options.ts'
 
 export const queue: Noun = {
   name: 'queue',
@@ -66,6 +67,7 @@ export const queue: Noun = {
             .option('--max <n>', 'receive at most this many messages', atLeastOne, 1)
             .option('--wait <duration>', 'how long to wait for the first message (default: do not wait)', period)
             .addOption(where())
+            .addOption(formatOption())
             .option('--ack', 'acknowledge each message as soon as it is printed'),
           {
             visibility:
@@ -86,6 +88,7 @@ export const queue: Noun = {
         onQueue(command)
           .option('--max <n>', 'print at most this many (default: 100)', atLeastOne)
           .addOption(whereOption('print only the matching messages'))
+          .addOption(formatOption())
           .action(browse),
     },
     purge: {
@@ -157,6 +160,8 @@ function defineSend(command: Command): Command {
       period,
     )
     .option('--header <name=value>', 'add this header to every message (repeatable)', header)
+    .option('--confirm <n>', 'for a classic queue: how many other peers must store each message, as for `pub`', count)
+    .option('--timeout <duration>', 'how long to wait for the confirmations (default: 30s)', period)
   return addBasicSettings(command).action(send)
 }
 

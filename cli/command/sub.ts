@@ -2,30 +2,21 @@ import { type Command, Option } from 'commander'
 import { GrapevineError, type Message, type Subscription } from '../../node/index.ts'
 import { confirmationsFor, findsOthers, type Opened, openPeer, type PlaceOptions } from '../connect/open.ts'
 import { IdleTimer } from '../consume/idle-timer.ts'
-import { whereOption } from '../consume/options.ts'
 import { argumentOf } from '../input/text.ts'
-import { atLeastOne, count, period, start } from '../options/argument.ts'
+import { count } from '../options/argument.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
 import { isBrokenPipe, newline, note, stdoutClosed, tell, tellIfUnexpected, write } from '../output.ts'
-import { Decoder, rawOption } from '../print/decode.ts'
+import { Decoder } from '../print/decode.ts'
 import { jsonLine } from '../print/json-line.ts'
 import { stopSignal } from '../process/stop.ts'
 import { after } from '../process/timer.ts'
+import { addPrintOptions, addReadOptions, type PrintOptions, type ReadOptions } from '../sub/options.ts'
 import { findTail, lastOf } from '../sub/tail.ts'
-import { type Template, template } from '../sub/template.ts'
 
-interface SubOptions extends PlaceOptions {
-  from?: 'earliest' | 'latest' | Date
+interface SubOptions extends PlaceOptions, ReadOptions, PrintOptions {
   offset?: number
-  last?: number
   name?: string
   key?: string
-  where?: string
-  count?: number
-  idle?: number
-  timeout?: number
-  format?: Template
-  raw?: boolean
 }
 
 export function addSub(program: Command): void {
@@ -33,16 +24,7 @@ export function addSub(program: Command): void {
     .command('sub')
     .description('Subscribe to topics and print their records, one value per line.')
     .argument('<topics...>', "topics, or patterns such as 'orders.*'")
-    .option(
-      '--from <position>',
-      'where to start: earliest, latest, a duration ago (10m) or a date (default: latest)',
-      start,
-    )
-    .addOption(
-      new Option('--last <n>', 'start with the last N records of each topic')
-        .argParser(atLeastOne)
-        .conflicts(['from', 'offset', 'name']),
-    )
+  addReadOptions(command, 'topic')
     .addOption(
       new Option(
         '--offset <n>',
@@ -51,25 +33,12 @@ export function addSub(program: Command): void {
         .argParser(count)
         .conflicts('from'),
     )
-    .addOption(whereOption('print only the matching records').conflicts('last'))
     .option('--key <key>', 'print only records with this key', argumentOf)
     .option(
       '--name <name>',
       'use a durable subscription with this name, which resumes after the last record that it printed',
     )
-    .option('--count <n>', 'exit after this many records', atLeastOne)
-    .option('--idle <duration>', 'exit when no record has arrived for this long', period)
-    .option('--timeout <duration>', 'exit after this long, with exit code 1 if --count was not reached', period)
-    .addOption(
-      new Option(
-        '--format <template>',
-        'print each record with this template: %t topic, %k key, %s value, %o offset, %T time in ms, %h headers, %S and %K lengths of value and key, %R length of the value as 4 bytes, and the escapes `\\n \\t \\r \\xNN`',
-      )
-        .argParser(template)
-        .conflicts('json'),
-    )
-    .addOption(rawOption())
-  addPlaceOptions(command).action(sub)
+  addPlaceOptions(addPrintOptions(command)).action(sub)
 }
 
 async function sub(given: string[], options: SubOptions): Promise<void> {

@@ -1,7 +1,7 @@
 import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Command, Option } from 'commander'
+import type { Command } from 'commander'
 import { kindOf, LogLimit } from '../../node/base/diagnosis/diagnosis.ts'
 import {
   createPeer,
@@ -19,14 +19,14 @@ import {
 import { type ListenerOptions, labelOf, type Server, serve } from '../../node/serve.ts'
 import { openApi, shownTokenOf } from '../connect/api.ts'
 import { announce, defaultFolder, lastIn } from '../connect/folder.ts'
-import { type PlaceOptions, peerOptionsOf, retryWhileInUse } from '../connect/open.ts'
-import { applyAtStart, definitionsDescription, readDefinitions } from '../definitions.ts'
-import { age, atLeastOne, count, duration, each, folder, size, user } from '../options/argument.ts'
-import { risksOf, serving, withDefaults } from '../options/serve.ts'
-import { networkOptions } from '../options/shared-options.ts'
+import { peerOptionsOf, retryWhileInUse } from '../connect/open.ts'
+import { applyAtStart, readDefinitions } from '../definitions.ts'
+import { risksOf, withDefaults } from '../options/serve.ts'
 import { isBrokenPipe, note, paint, shellWord, tell, tellIfUnexpected, writeJson } from '../output.ts'
 import { aborted, started, stopSignal } from '../process/stop.ts'
 import { limitYoungGeneration } from '../process/young-generation.ts'
+import { addUpOptions, type UpOptions } from '../up/options.ts'
+import { setAside } from '../up/rejoin.ts'
 
 const joinReportMs = 5_000
 /** Routine events, which `--quiet` hides. All other events report a problem. */
@@ -36,44 +36,6 @@ const storingReasons = {
   carried: 'as configured',
   keeper: 'as one of its replicas',
   stored: 'because it is already in the data directory',
-}
-
-interface UpOptions extends PlaceOptions {
-  ephemeral?: boolean
-  changeMesh?: boolean
-  name?: string
-  zone?: string
-  role?: PeerOptions['role']
-  announce?: string[]
-  carry?: string[]
-  keep?: number
-  production?: boolean
-  expectPeers?: number
-  neverAlone?: boolean
-  neverDrop?: boolean
-  minFreeDisk?: number
-  maxMemory?: number
-  strict?: boolean
-  definitions?: string
-  monitor?: string
-  serve?: ListenerOptions[]
-  user?: Record<string, string>
-  users?: string
-  tokenKey?: string
-  pulsarMaxMessage?: number
-  mqttSessionExpiry?: number
-  mqttMaxBacklog?: number
-  kafkaAdvertise?: string
-  kafkaPartitions?: number
-  kafkaAutoCreate: boolean
-  tlsCert?: string
-  tlsKey?: string
-  tlsCa?: string
-  syncEvery?: number
-  maxAge?: number
-  maxBytes?: number
-  tracing?: boolean
-  log: PeerOptions['logLevel']
 }
 
 interface Ready {
@@ -91,153 +53,7 @@ interface Ready {
 }
 
 export function addUp(program: Command): void {
-  const command = program.command('up').description('Run a peer until Ctrl-C.')
-  command.addOption(
-    new Option('--data <dir>', 'the data directory (default: $XDG_DATA_HOME/grapevine/default)')
-      .argParser(folder)
-      .conflicts('ephemeral'),
-  )
-  command.option('--ephemeral', 'keep all data in memory instead of in a data directory')
-  for (const option of networkOptions()) command.addOption(option)
-  command
-    .addOption(
-      new Option(
-        '--change-mesh',
-        'allow the peer to move to another cluster, by starting with a different cluster secret than before, or with none. The peer shares its stored records with the new cluster',
-      ).conflicts('ephemeral'),
-    )
-    .option('--name <text>', 'the name of this peer in lists and in the web console (default: the host name)')
-    .option('--zone <name>', 'the rack or site of this peer. Replicas and voters are spread over zones')
-    .addOption(
-      new Option(
-        '--role <role>',
-        'a guest is neither a replica nor a voter, and stores only what it uses, so it can be offline without harm to the cluster. A member that restarts as a guest first hands over (default: peer)',
-      ).choices(['peer', 'guest']),
-    )
-    .option(
-      '--announce <multiaddr>',
-      'a public address at which other peers reach this peer, such as a forwarded port or a reverse proxy (repeatable)',
-      each,
-    )
-    .option('--carry <topic>', 'store this topic on this peer, even without a subscriber (repeatable)', each)
-    .option(
-      '--keep <n>',
-      'the replication factor: how many peers store each topic, with or without subscribers (default: 3)',
-      count,
-    )
-    .addOption(
-      new Option(
-        '--production',
-        'turn on --never-alone and --never-drop, expect three peers unless --expect-peers says otherwise, and refuse to start without a cluster secret or a data directory. Changes of queues, bindings and users then need a majority, which the cluster keeps as a setting',
-      ).conflicts('ephemeral'),
-    )
-    .option('--no-production', 'let peers use and change queues, bindings and users without a majority again')
-    .option(
-      '--expect-peers <n>',
-      'the number of peers that a new cluster starts with. The first log is created only after this many peers have found each other (default: 1)',
-      atLeastOne,
-    )
-    .option(
-      '--never-alone',
-      'make every confirmation in the whole cluster wait for a copy on a second disk, once the cluster has or expects two members. The cluster keeps this setting',
-    )
-    .option('--no-never-alone', 'let a peer that is cut off confirm alone again (the default of a new cluster)')
-    .option(
-      '--never-drop',
-      'keep the unacknowledged messages of all queues and durable subscribers of subjects, and records that no other replica has yet, despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
-    )
-    .option(
-      '--min-free-disk <size>',
-      'block publishers while the disk has less free space (default: 256MiB, or a tenth of a smaller disk)',
-      size,
-    )
-    .option(
-      '--max-memory <size>',
-      "block publishers while the process uses more memory (default: 80 % of the container's or the machine's memory)",
-      size,
-    )
-    .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
-    .option(
-      '--max-age <duration>',
-      'remove records older than this, such as 30d, from topics and queues, even if they are undelivered (see --never-drop). Logs are not affected (default: keep all records)',
-      age,
-    )
-    .option(
-      '--max-bytes <size>',
-      'the size limit of each topic and each queue, such as 10GB. Above the limit, the oldest records are removed, even if they are undelivered (see --never-drop). Logs are not affected',
-      size,
-    )
-    .addOption(
-      new Option(
-        '--sync-every <duration>',
-        'sync to disk at this interval (at most 1h) instead of before each confirmation. This is faster, but a power cut loses the records written since the last sync',
-      )
-        .argParser(duration)
-        .conflicts('ephemeral'),
-    )
-    .option(
-      '--api <host:port>',
-      'the address of the API and the web console. An address other than loopback uses TLS and needs --tls-cert, unless it ends with `?plain`. `?tls` asks for TLS on loopback (default: on loopback, the port of the previous run, or a free port)',
-    )
-    .option('--definitions <file>', definitionsDescription)
-    .option('--tracing', 'create OpenTelemetry spans. To export them, load an OpenTelemetry SDK with `node --import`')
-    .option(
-      '--monitor <host:port>',
-      'serve /metrics, /healthz and /readyz without a token on this address, which need not be loopback',
-    )
-    .option(
-      '--serve <list>',
-      'the protocols to serve, separated by commas: `sqs`, `amqp` (0-9-1 and 1.0), `kafka`, `openwire`, `stomp`, `mqtt`, `pulsar`, `pulsar-admin`, `schema-registry` or `rabbitmq-api` (the RabbitMQ management API). `activemq` means `openwire,stomp,mqtt,amqp`, `all` means `sqs,amqp`, and `everything` means all ten. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka), 61616 (openwire), 61613 (stomp), 1883 (mqtt), 6650 (pulsar), 8080 (pulsar-admin), 8081 (schema-registry) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`. A protocol can have several listeners, each with options as in `kafka=0.0.0.0:29092?plain&name=inside` (repeatable)',
-      serving,
-    )
-    .option(
-      '--kafka-advertise <host[:port]>',
-      'the address at which Kafka clients reach this peer. Clients learn all peers that have this option, and fail over between them',
-    )
-    .option(
-      '--kafka-partitions <count>',
-      'the number of partitions of a Kafka topic that is created without a number (default: 1)',
-      Number,
-    )
-    .option('--no-kafka-auto-create', 'do not create a Kafka topic when a client first uses it')
-    .option(
-      '--users <file>',
-      'a file of users that the clients of --serve can log in as, with one NAME:PASSWORD per line',
-    )
-    .addOption(
-      new Option(
-        '--user <name:password>',
-        'a user that the clients of --serve can log in as (repeatable). Use this option only for testing, because `ps` shows the password to everyone',
-      )
-        .argParser(user)
-        .conflicts('users'),
-    )
-    .option(
-      '--token-key <file>',
-      "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",
-    )
-    .option('--pulsar-max-message <size>', "the largest message of Pulsar's clients (default and at most: 5MiB)", size)
-    .option(
-      '--mqtt-session-expiry <duration>',
-      "end an MQTT session that has been offline for this long, such as 7d, even if its client asked for more. The session's messages are lost (default: no limit)",
-      age,
-    )
-    .option(
-      '--mqtt-max-backlog <n>',
-      "end an offline MQTT session when more messages than this wait for it. The session's messages are lost (default: no limit)",
-      atLeastOne,
-    )
-    .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve and --api open (PEM)')
-    .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
-    .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')
-    .addOption(
-      new Option(
-        '--log <level>',
-        'write diagnostic messages of this level to stderr, as JSON lines (default: warn)',
-      ).choices(['silent', 'error', 'warn', 'info', 'debug']),
-    )
-    .option('--json', 'print a `ready` event and then all events of the peer as JSON lines')
-    .action(up)
+  addUpOptions(program.command('up').description('Run a peer until Ctrl-C.')).action(up)
 }
 
 async function up(options: UpOptions): Promise<void> {
@@ -367,10 +183,12 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     const last = data === null ? undefined : await lastIn(data)
     return last?.isAlive === true && last.pid !== process.pid
   }
-  return started(
-    retryWhileInUse(() => createPeer(settings).catch(withFlags), stop, isHopeless),
-    stop,
-  )
+  const create = () => retryWhileInUse(() => createPeer(settings).catch(withFlags), stop, isHopeless)
+  const rejoin = (error: unknown) => {
+    if (!options.rejoin || !isError(error, 'PeerRemoved')) throw error
+    return setAside(error.data.folder).then(create)
+  }
+  return started(create().catch(rejoin), stop)
 }
 
 /** Rethrows the error. A refusal of `production` names JavaScript options, which become flags. */

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import type { YAMLMap } from 'yaml'
 import { parseYaml } from '../../node/base/wire/yaml.ts'
 import { GrapevineError } from '../../node/index.ts'
+import { withoutJsonComments } from '../input/document.ts'
 import { textOf } from '../input/text.ts'
 
 /** `texts` holds a single value, or the items of a list. */
@@ -51,7 +52,7 @@ function defaultPath(): string | undefined {
 function entriesIn(text: string, path: string): ReadonlyMap<string, Entry> {
   const yaml: typeof import('yaml') = require('yaml')
   const fail = (line: number, why: string) => configError(`${path}:${line}: ${why}`)
-  const { document, lineOf } = parseYaml(yaml, text, { refusal: fail })
+  const { document, lineOf } = parseYaml(yaml, withoutJsonComments(text), { refusal: fail })
   const textIn = (node: unknown, name: string, line: number): string => {
     if (yaml.isScalar(node) && typeof node.value === 'string') return node.value
     // Keeps the number as it was written, because 0123 and 1.0 may be names.

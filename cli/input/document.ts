@@ -151,6 +151,16 @@ export function parseExactly(json: string, isExact: (field: string) => boolean =
   })
 }
 
+/** Blanks the comments of JSON, as editors allow them, and keeps its lines. Returns other text as it is. */
+export function withoutJsonComments(text: string): string {
+  if (!/^\s*[{/]/.test(text)) return text
+  const parts = /"[^"\\]*(?:\\.[^"\\]*)*"|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|,(?=\s*[\]}])/g
+  const blank = (part: string) => (part[0] === '"' ? part : part.replace(/./g, ' '))
+  // The second pass finds the trailing commas that a comment has followed.
+  const json = text.replace(parts, blank).replace(parts, blank)
+  return isJson(json) || /^\s*\/[/*]/.test(text) ? json : text
+}
+
 export function isJson(text: string): boolean {
   try {
     JSON.parse(text)

@@ -33,12 +33,12 @@ export async function appendWhole(name: string, values: string[], options: Appen
 /** Fails if the input is incomplete, so that the records before that point are not committed. */
 async function* recordsOf(
   source: Source,
-  { key, header: headers, skipInvalid }: AppendArguments,
+  { header: headers, skipInvalid }: AppendArguments,
   stop: AbortSignal,
 ): AsyncGenerator<Outgoing<Uint8Array>> {
   const isIncomplete = () => stop.aborted || (source.skipped > 0 && !skipInvalid)
   let count = 0
-  for await (const { value } of source.records()) {
+  for await (const { value, key } of source.records()) {
     if (isIncomplete()) break
     source.onProgress({ published: ++count, confirmed: 0, copies: 0 })
     yield { value, key, headers }

@@ -16,9 +16,9 @@ export interface AppendArguments extends PlaceOptions, SourceOptions {
 export async function append(name: string, values: string[], options: AppendArguments): Promise<void> {
   const stop = stopSignal()
   const window = new SendWindow()
-  const { key, header: headers, partition, expect, timeout: timeoutMs, json } = options
+  const { header: headers, partition, expect, timeout: timeoutMs, json } = options
   const source = await sourceOf(values, options, AbortSignal.any([stop, window.failed]))
-  const settings = { key, headers, partition, timeoutMs }
+  const settings = { headers, partition, timeoutMs }
   const result = { asked: 0, appended: 0 }
   let isWhole = false
   let written = Promise.resolve()
@@ -35,12 +35,13 @@ export async function append(name: string, values: string[], options: AppendArgu
         // With `--expect`, each record must directly follow the previous record.
         let before = expect === 'none' ? null : expect
         try {
-          for await (const { value } of source.records()) {
+          for await (const { value, key } of source.records()) {
             if (stop.aborted || window.failed.aborted) break
             result.asked++
-            if (before === undefined) await window.add(log.append(value, settings).then(onPlace), value.length)
+            if (before === undefined)
+              await window.add(log.append(value, { ...settings, key }).then(onPlace), value.length)
             else {
-              const place = await log.append(value, { ...settings, expect: before })
+              const place = await log.append(value, { ...settings, key, expect: before })
               before = place.offset
               onPlace(place)
             }

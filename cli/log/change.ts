@@ -2,13 +2,15 @@
 import { GrapevineError, type LogSettings } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { mayDelete, mayLose } from '../input/confirm.ts'
-import { noteCreated, reportDeleted } from '../noun/existing.ts'
+import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'
 import { changeOf, type KeepingOptions, keepingRows } from '../options/keeping.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
 import { type BacklogOptions, backlogChangeOf, backlogRows } from './backlog.ts'
 import { removeGroup } from './group.ts'
 
-export async function create(name: string, options: PlaceOptions & Partial<LogSettings>): Promise<void> {
+type CreateOptions = PlaceOptions & KeepingOptions & BacklogOptions & Partial<LogSettings>
+
+export async function create(name: string, options: CreateOptions): Promise<void> {
   const { partitions, replicas, keyHash } = options
   // Commander sets `keyIndex` to true unless --no-key-index is given. That default must not conflict with an
   // existing log.
@@ -20,10 +22,25 @@ export async function create(name: string, options: PlaceOptions & Partial<LogSe
     }
     const find = async () => (await peer.logs()).find((log) => log.name === name)
     const isNew = (await find()) === undefined
-    await peer.log(name, { partitions, replicas, keyHash, keyIndex }).create()
+    const log = peer.log(name, { partitions, replicas, keyHash, keyIndex })
+    await log.create()
+    const settings = await log.settings()
+    const change = { ...changeOf(options), ...backlogChangeOf(options, settings) }
+    const asked = flat(change)
+    if (!isNew) requireSameSettings('log', name, asked, flat(settings))
+    else if (Object.keys(asked).length > 0) await log.configure(change)
     if (options.json) await writeJson(await find())
     else noteCreated('log', name, isNew)
   })
+}
+
+/** Names each nested setting by its path. */
+function flat(settings: object, prefix = ''): Record<string, unknown> {
+  return Object.fromEntries(
+    Object.entries(settings).flatMap(([name, value]) =>
+      value instanceof Object ? Object.entries(flat(value, `${prefix}${name}.`)) : [[prefix + name, value]],
+    ),
+  )
 }
 
 export async function set(

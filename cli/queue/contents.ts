@@ -6,13 +6,14 @@ import { canAsk, mayLose } from '../input/confirm.ts'
 import { discover, notFound } from '../noun/existing.ts'
 import { commandText, countOf, newline, note, write, writeJson } from '../output.ts'
 import { jsonLine } from '../print/json-line.ts'
+import type { PrintOptions } from '../sub/options.ts'
 import { type ByteQueue, isQueue, openQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
-export async function browse(name: string, options: QueueCommandOptions & BrowseOptions): Promise<void> {
+export async function browse(name: string, options: QueueCommandOptions & BrowseOptions & PrintOptions): Promise<void> {
   await withQueue(name, options, async (queue) => {
-    const { max, where, json } = options
+    const { max, where, json, format } = options
     for (const message of await queue.browse({ max, where }))
-      await write(json ? jsonLine(message) : Buffer.concat([message.value, newline]))
+      await write(json ? jsonLine(message) : (format?.(message) ?? Buffer.concat([message.value, newline])))
   })
 }
 

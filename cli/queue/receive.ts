@@ -2,6 +2,7 @@ import { GrapevineError, isError } from '../../node/index.ts'
 import type { Opened } from '../connect/open.ts'
 import { newline, note, paint, tell, write, writeJson } from '../output.ts'
 import { jsonLine } from '../print/json-line.ts'
+import type { PrintOptions } from '../sub/options.ts'
 import { type ByteQueue, type QueueCommandOptions, withQueue } from './open.ts'
 
 const lostBecause = {
@@ -13,7 +14,7 @@ const lostBecause = {
 
 export async function receive(
   name: string,
-  options: QueueCommandOptions & { max: number; wait?: number; ack?: boolean; where?: string },
+  options: QueueCommandOptions & PrintOptions & { max: number; wait?: number; ack?: boolean; where?: string },
 ): Promise<void> {
   const { max, wait = 0, ack = false, json, where, visibility } = options
   let got = 0
@@ -35,7 +36,7 @@ export async function receive(
         const { attempt, fencingToken, receipt } = record
         if (json) await write(jsonLine(record, { attempt, fencingToken, receipt }))
         else {
-          await write(Buffer.concat([record.value, newline]))
+          await write(options.format?.(record) ?? Buffer.concat([record.value, newline]))
           if (!ack) tell(paint('dim', `receipt ${receipt}`))
         }
         if (!ack) continue

@@ -14,6 +14,8 @@ interface SendArguments extends QueueCommandOptions, SourceOptions {
   stickyGroup?: string
   dedupId?: string
   expires?: number
+  confirm?: number
+  timeout?: number
 }
 
 export async function send(name: string, values: string[], options: SendArguments): Promise<void> {
@@ -23,7 +25,7 @@ export async function send(name: string, values: string[], options: SendArgument
   const result = { published: 0, confirmed: 0, copies: Number.POSITIVE_INFINITY }
   let isWhole = false
   const sendAll = async (queue: ByteQueue, opened: Opened) => {
-    const settings = { ...settingsOf(options), confirm: await confirmationsFor(opened, undefined, stop) }
+    const settings = { ...settingsOf(options), confirm: await confirmationsFor(opened, options.confirm, stop) }
     try {
       for await (const { value } of source.records()) {
         if (stop.aborted || window.failed.aborted) break
@@ -64,5 +66,6 @@ function settingsOf(options: SendArguments): SendOptions {
     dedupId: options.dedupId,
     expiresMs: options.expires,
     headers: options.header,
+    timeoutMs: options.timeout,
   }
 }

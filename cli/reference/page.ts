@@ -59,7 +59,7 @@ function entryOf(command: Command): string[] {
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
       .map((argument) => [`\`${argumentTerm(argument)}\``, prose(help.argumentDescription(argument))]),
-    ...options.filter((option) => option.helpGroupHeading === undefined).map((option) => rowOf(command, option)),
+    ...options.filter(isOwn).map((option) => rowOf(command, option)),
   ]
   const general = optionsUnder(generalHeading, command).filter(({ long }) => !everywhere.includes(long ?? ''))
   const shared = [
@@ -75,6 +75,8 @@ function entryOf(command: Command): string[] {
     ['```bash', ...(examples[path] ?? []), '```'].join('\n'),
   ]
 }
+
+const isOwn = ({ helpGroupHeading = '' }: Option) => ![generalHeading, connectionHeading].includes(helpGroupHeading)
 
 /** Every command has these options, so the entry of a command does not mention them. */
 const everywhere = ['--quiet', '--config', '--help']

@@ -1,8 +1,10 @@
-/** Templates for `sub --format`, which use the placeholders of kcat's `-f`. */
+/** Templates for `--format`, which use the placeholders of kcat's `-f`. */
 import { InvalidArgumentError } from 'commander'
 import type { PlainMessage } from '../../node/index.ts'
 
-type Shown = Pick<PlainMessage<Uint8Array>, 'topic' | 'key' | 'value' | 'offset' | 'time' | 'headers'>
+type Shown = Pick<PlainMessage<Uint8Array>, 'topic' | 'key' | 'value' | 'offset' | 'time' | 'headers'> & {
+  partition?: number
+}
 type Part = (message: Shown) => string | Uint8Array
 
 /** Formats a record. Nothing is added to the template, not even a line break. */
@@ -19,6 +21,7 @@ const fields: Readonly<Record<string, Part>> = {
     length.writeInt32BE(value.length)
     return length
   },
+  p: ({ partition = 0 }) => String(partition),
   o: ({ offset }) => String(offset),
   T: ({ time }) => String(time),
   h: ({ headers }) =>
@@ -31,8 +34,10 @@ const fields: Readonly<Record<string, Part>> = {
 const characters: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }
 
 /** Throws `InvalidArgumentError` for an unknown placeholder or escape sequence. */
-export function template(text: string): Template {
+export function template(text: string, hasPartitions = false): Template {
   const parts = [...text.matchAll(/%(.?)|\\(x[\da-f]{1,2}|0[0-7]{0,3}|.?)|[^%\\]+/gsu)].map(([found, field, code]) => {
+    if (field === 'p' && !hasPartitions)
+      throw new InvalidArgumentError('%p is not supported, because topics and queues have no partitions.')
     if (field !== undefined) return fieldOf(field)
     const bytes = code === undefined ? Buffer.from(found) : bytesOf(code)
     return () => bytes
@@ -49,10 +54,9 @@ export function template(text: string): Template {
 function fieldOf(letter: string): Part {
   const part = Object.hasOwn(fields, letter) ? fields[letter] : undefined
   if (part !== undefined) return part
-  if (letter === 'p') throw new InvalidArgumentError('%p is not supported, because topics have no partitions.')
   const what = letter === '' ? 'A % at the end' : `%${letter}`
   throw new InvalidArgumentError(
-    `${what} is not a placeholder. Use %t topic, %k key, %s value, %o offset, %T time, %h headers, %S and %K lengths, %R length in 4 bytes, and %%.`,
+    `${what} is not a placeholder. Use %t topic, %k key, %s value, %p partition, %o offset, %T time, %h headers, %S and %K lengths, %R length in 4 bytes, and %%.`,
   )
 }
 

@@ -3,6 +3,7 @@
  */
 
 import type { Readable } from 'node:stream'
+import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import type {
@@ -100,7 +101,8 @@ export interface LoginOptions extends Omit<ConnectOptions, 'token'> {
  * Connects to a running peer. Rejects with `ApiFailed` if the peer refuses the connection or does not respond within 5
  * seconds. Also rejects with `InvalidOption`.
  */
-export async function connectPeer(options: ConnectOptions | LoginOptions): Promise<Peer> {
+export async function connectPeer(given: Partial<ConnectOptions> | LoginOptions = {}): Promise<Peer> {
+  const options = withEnvironment(given)
   const endpoint = endpointOf(options)
   checkLinkOptions(options)
   const { id } = await identifyPeer(endpoint)
@@ -114,6 +116,15 @@ export async function connectPeer(options: ConnectOptions | LoginOptions): Promi
   })
   const peer = new RemotePeer(link, id)
   return peer
+}
+
+/** The token of the environment goes only to the address of the environment. */
+function withEnvironment(given: Partial<ConnectOptions> | LoginOptions): ConnectOptions | LoginOptions {
+  if (given.api !== undefined) return given as ConnectOptions | LoginOptions
+  const { GRAPEVINE_API: api, GRAPEVINE_TOKEN: token } = process.env
+  if (api) return { ...(!('user' in given) && { token }), ...given, api } as ConnectOptions | LoginOptions
+  const sentence = 'api is missing: give `api` and `token`, or run the program with `grapevine dev -- COMMAND`'
+  throw new GrapevineError('InvalidOption', sentence, { option: 'api' })
 }
 
 /** Returns a single-use login link for the web console. Rejects with `ApiFailed` in the same cases as `connectPeer`. */

@@ -54,7 +54,7 @@ export class SimulatedWorld<N extends number = number> {
   async addPeer(options: SimulatedPeerOptions = {}): Promise<SimulatedPeer> {
     const join = this.#world.peers.filter(({ running }) => running).slice(-3)
     // With the usual watermark, the bytes that `fillDisk` leaves could not be used.
-    const host = this.#world.addPeer({ minFreeBytes: 1, ...options, join })
+    const host = this.#world.addPeer({ minFreeBytes: 1, ...options, isNamed: true, join })
     const peer = new SimulatedPeer(host, this.#hooks)
     this.#all.push(peer)
     await peer.restart()

@@ -18,6 +18,8 @@ import type { World } from './world.ts'
 
 export interface SimPeerOptions extends Omit<PeerOptions, 'data' | 'listen' | 'join'> {
   name?: string
+  /** If true, other peers learn the name. */
+  isNamed?: boolean
   ephemeral?: boolean
   /** The peers whose addresses this peer is given at startup. */
   join?: readonly { address: string }[]
@@ -147,6 +149,7 @@ export class SimPeer {
     this.#run = run
     const {
       name: _,
+      isNamed,
       ephemeral = false,
       join = [],
       skewMs: __,
@@ -157,6 +160,7 @@ export class SimPeer {
     const peer = await this.world.time.as(run, () =>
       createPeerOn(this.#ports(run), {
         ...rest,
+        ...(isNamed && { name: this.name }),
         data: ephemeral ? null : this.name,
         listen: [this.address],
         join: join.map((other) => other.address),
