@@ -11,6 +11,21 @@ groups:
         annotations:
           summary: 'Peer {{ $labels.name }} is down.'
           runbook_url: docs/operate/troubleshooting.md#a-peer-is-down
+      # The other rules need a peer that reports. These two fire when one peer, or all, have stopped doing so.
+      - alert: GrapevinePeerSilent
+        expr: max by (id) (max_over_time(grapevine_info[1h])) unless max by (id) (grapevine_info)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Peer {{ $labels.id }} no longer reports metrics.'
+          runbook_url: docs/operate/troubleshooting.md#a-peer-is-down
+      - alert: GrapevineClusterSilent
+        expr: absent(grapevine_info)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No peer reports metrics.'
+          runbook_url: docs/operate/troubleshooting.md#a-peer-is-down
       - alert: GrapevineUnderReplicated
         expr: max by (kind) (grapevine_under_replicated) > 0
         for: 10m

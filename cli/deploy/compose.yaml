@@ -1,7 +1,7 @@
 # Three peers that find each other through a shared DNS name, and serve all protocols without TLS. The host reaches them
 # on the usual ports. Other containers use the host `grapevine`, and port 29092 for Kafka.
 # `no-admin` keeps the applications' login from managing the cluster. Add operators with `grapevine user create`.
-#   npm ci && npm pack                                                         # in a clone, for the images
+#   npm ci && npm run release                                                  # in a clone, for the images
 #   GRAPEVINE_MESH='a long secret' GRAPEVINE_USER=shop:PASSWORD podman compose -f cli/deploy/compose.yaml up
 x-peer: &peer
   # The image has no name, because an image of the same name in a registry would be pulled instead of this build.

@@ -3,6 +3,9 @@
 # `no-admin` keeps the applications' login from managing the cluster. Add operators with `grapevine user create`.
 #   kubectl create secret generic grapevine --from-literal=mesh='a long secret' --from-literal=users=shop:PASSWORD
 #   kubectl apply -f kubernetes.yaml
+# Scale down by one pod at a time, and then remove its peer. If the pod returns, `--rejoin` makes it a new peer.
+#   kubectl scale statefulset grapevine --replicas 4 && kubectl wait --for delete pod/grapevine-4
+#   kubectl exec grapevine-0 -- grapevine peer delete grapevine-4
 apiVersion: v1
 kind: Service
 metadata:
@@ -55,8 +58,8 @@ spec:
         - name: peer
           # Prefix the image with your registry. Keep a tag, because an image without a tag is pulled at each start.
           image: grapevine:0.4.0
-          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
-          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --strict, --monitor, '0.0.0.0:9464', --log, info]
+          securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --rejoin, --strict, --monitor, '0.0.0.0:9464', --log, info]
           env:
             - name: GRAPEVINE_MESH
               valueFrom:
@@ -86,14 +89,20 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+          # The disks of all pods fill up together. The pods then stay in service, so that consumers can drain them.
           readinessProbe:
-            httpGet: { path: /readyz, port: metrics }
+            httpGet: { path: /readyz/consumers, port: metrics }
             periodSeconds: 5
             timeoutSeconds: 5
+          # The memory watermarks follow the limit. A CPU limit would pause the peer, and cause elections.
           resources:
-            requests: { cpu: 100m, memory: 256Mi }
+            requests: { cpu: 500m, memory: 1Gi }
+            limits: { memory: 1Gi }
           volumeMounts:
             - { name: data, mountPath: /data }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }
   volumeClaimTemplates:
     - metadata:
         name: data

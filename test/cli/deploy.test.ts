@@ -51,7 +51,8 @@ test('the container runs a peer that is told how it is', () => {
   const lines = containerLines
   const known = [
     'FROM',
-    'COPY',
+    'ARG',
+    'ADD',
     'RUN',
     'USER',
     'ENV',
@@ -68,6 +69,8 @@ test('the container runs a peer that is told how it is', () => {
   isUp(told('CMD'))
   areOptions(lines.find((line) => line.startsWith('ENV '))?.slice('ENV '.length))
   isHealthCheck(containerHealth)
+  assert.ok(lines.includes('ENV GRAPEVINE_DATA=/data'))
+  assert.match(read('Containerfile'), `ADD release/grapevine-${version}-linux-`)
   assert.match(read('Containerfile'), `podman build --format docker -t grapevine:${version} `)
   const grace = Number(/--stop-timeout (\d+)/.exec(read('Containerfile'))?.[1])
   assert.ok(grace >= graceSecondsMin)
@@ -122,7 +125,8 @@ test('the stateful set joins by its headless service, and its probes are answere
   const [peer] = set.spec.template.spec.containers
   isUp(peer.args)
   assert.ok(peer.args.includes(`dns:${service.metadata.name}`))
-  assert.equal([peer.livenessProbe.httpGet.path, peer.readinessProbe.httpGet.path], ['/healthz', '/readyz'])
+  assert.equal([peer.livenessProbe.httpGet.path, peer.readinessProbe.httpGet.path], ['/healthz', '/readyz/consumers'])
+  assert.is(peer.resources.limits.memory, peer.resources.requests.memory)
   assert.is(peer.volumeMounts[0].name, set.spec.volumeClaimTemplates[0].metadata.name)
 })
 

@@ -16,6 +16,8 @@ const [age, consumers] = ['queue_oldest_age_seconds{queue="q"}', 'queue_consumer
 /** The alert, a series with a bad and a good value, and other series. The rules are evaluated after an hour. */
 const cases = [
   ['PeerDown', 'peer_up{peer="a"}', 0, 1],
+  ['PeerSilent', 'info{id="b"}', '1x40 _x20', '1x55 _x5'],
+  ['ClusterSilent', 'info{id="a"}', '_', 1],
   ['UnderReplicated', 'under_replicated{kind="log"}', 1, 0],
   ['NoMajority', 'log_offline_partitions{log="l"}', 1, 0],
   ['NoMajority', 'queue_offline{queue="q"}', 1, 0],
@@ -47,7 +49,7 @@ else
     const testOf = (alert, series, firing) => ({
       name: `${alert} ${JSON.stringify(series)}`,
       interval: '1m',
-      input_series: Object.entries(series).map(([name, values]) => ({
+      input_series: Object.entries({ 'info{id="a"}': 1, ...series }).map(([name, values]) => ({
         series: `grapevine_${name}`,
         values: typeof values === 'number' ? `${values}x60` : values,
       })),

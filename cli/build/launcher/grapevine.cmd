@@ -1,0 +1,1 @@
+@"%~dp0runtime\node.exe" "%~dp0app\dist\cli\main.js" %*
