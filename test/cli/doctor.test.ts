@@ -242,6 +242,14 @@ test('a doctor names what cannot be prepared on any machine', () => {
     [],
   )
   assert.equal(refusals('is another peer than the address names: take a new invite'), [])
+  const listening = '/ip4/10.0.0.9/tcp/4001'
+  const returned = { ...status, joins: [{ address: listening, state: 'failing', failure: 'ECONNREFUSED' }] }
+  const mesh = [
+    { ...status, friends: [{ id: 'other' }] },
+    { ...status, id: 'other', addresses: [`${listening}/p2p/other`], friends: [] },
+  ]
+  assert.ok(causes({ status: returned }).includes('join-refused'))
+  assert.not.ok(causes({ status: returned, mesh }).includes('join-refused'))
   const trying = [{ address: '/ip4/10.0.0.9/tcp/4001', state: 'trying' as const }]
   assert.equal(causes({ status: { ...status, friends: 0, joins: trying } }), ['alone', 'loopback-only'])
 })

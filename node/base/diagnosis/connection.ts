@@ -10,7 +10,10 @@ export function connectionFindings({ status, mesh = [], at }: Facts): Finding[] 
   if (status === undefined) return []
   // A peer with a connection is part of the cluster, so an unreachable address may belong to a retired peer.
   const unreached = status.friends > 0 ? risk : wrong
-  const failing = status.joins.filter(({ state }) => state === 'failing')
+  // The peer at an address may have connected by itself since the last dial failed.
+  const friends = mesh.find(({ id }) => id === status.id)?.friends.map(({ id }) => id) ?? []
+  const connected = mesh.flatMap(({ id, addresses }) => (friends.includes(id) ? addresses.map(withoutId) : []))
+  const failing = status.joins.filter(({ state, address }) => state === 'failing' && !connected.includes(address))
   const found = [...secretFindings(status, at), ...failing.map((join) => joinFinding(join, unreached))]
   if (status.friends > 0 || found.length > 0) return found
   const joinsRemote = status.joins.some(({ address }) => !isLoopback(address))
@@ -45,7 +48,7 @@ function secretFindings({ troubles, joins }: PeerStatus, at: number): Finding[] 
   return [
     risk(
       'handshake-broke-off',
-      `A peer at ${last.address} began to connect, and broke off. This is usual after a pause, or when an address has passed to another peer.`,
+      `A peer at ${last.address.replace(/\/tcp\/.*/, '')} began to connect, and broke off. Possible causes are a pause, an address that has passed to another peer, and another cluster secret.`,
       'If this finding stays, run `grapevine doctor` on that peer, which knows the reason.',
     ),
   ]
@@ -89,6 +92,8 @@ function joinFinding({ address, failure = '' }: JoinStatus, finding: typeof risk
   return finding(
     'join-failing',
     `This peer cannot join ${address}: ${failure}.`,
-    `Check the address, and check that a peer of this cluster is running there. ${ifRetired}`,
+    /secret/.test(failure)
+      ? 'Check the address, and start both peers with the same cluster secret (--mesh or GRAPEVINE_MESH).'
+      : `Check the address, and check that a peer of this cluster is running there. ${ifRetired}`,
   )
 }
