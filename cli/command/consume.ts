@@ -5,6 +5,8 @@ import { addConsumerOptions, addGroupSettings, execVariables } from '../consume/
 import { type ConsumerArguments, type OpenedGroup, runConsumer } from '../consume/run.ts'
 import { groupOptionsOf } from '../group/find.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
+import { tellIfUnexpected } from '../output.ts'
+import { warnOfLog } from '../print/other-kind.ts'
 
 interface ConsumeOptions extends ConsumerArguments, GroupOptions {
   group: string
@@ -41,6 +43,7 @@ async function groupOf(
   }
   // Another peer may know the settings of the group.
   await findsOthers(opened, stop)
+  warnOfLog(opened.peer, topic, 'log consume', options.namespace).catch(tellIfUnexpected)
   const fresh = open(asked)
   try {
     await fresh.group.status()

@@ -112,7 +112,8 @@ export const log: Noun = {
     consume: {
       description: `Consume a log as a member of a consumer group. Prints each record, or runs a command for it. The options --max-receives, --dead-letter and --lease-ms apply only to this member. ${execVariables({ hasGroup: true })}`,
       define: (command) =>
-        addConsumerOptions(onGroup(command))
+        addConsumerOptions(command.argument('<log>').argument('[group]'), 'record', true)
+          .option('--group <name>', 'the group to join, instead of the argument')
           .addOption(groupOptions.from())
           .addOption(
             new Option(

@@ -6,7 +6,7 @@ import { count, header, period } from '../options/argument.ts'
 import { addKeyOptions } from '../options/sending.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
 import { note, tell, tellCount, tellIfUnexpected, writeJson } from '../output.ts'
-import { warnOfOtherKind } from '../print/publish-warning.ts'
+import { warnOfOtherKind } from '../print/other-kind.ts'
 import { stopSignal } from '../process/stop.ts'
 
 interface PubOptions extends PlaceOptions, SourceOptions {

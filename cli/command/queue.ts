@@ -4,6 +4,7 @@ import { addSourceOptions, valuesDescription } from '../input/source.ts'
 import { argumentOf } from '../input/text.ts'
 import type { Noun } from '../noun/noun.ts'
 import { atLeastOne, count, header, period } from '../options/argument.ts'
+import { addAlias } from '../options/shared-options.ts'
 import { create, deleteExisting, migrate, pause, resume, set } from '../queue/change.ts'
 import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
@@ -12,7 +13,7 @@ import { receive, settle } from '../queue/receive.ts'
 import { send } from '../queue/send.ts'
 import { addAllSettings, addBasicSettings } from '../queue/settings.ts'
 import { list, show } from '../queue/show.ts'
-import { formatOption } from '../sub/options.ts'
+import { formatOption } from '../sub/template.ts'
 
 export const queue: Noun = {
   name: 'queue',
@@ -62,9 +63,9 @@ export const queue: Noun = {
       mayCreateData: true,
       define: (command) =>
         addBasicSettings(
-          command
-            .argument('<queue>')
-            .option('--max <n>', 'receive at most this many messages', atLeastOne, 1)
+          withCount(
+            command.argument('<queue>').option('--max <n>', 'receive at most this many messages', atLeastOne, 1),
+          )
             .option('--wait <duration>', 'how long to wait for the first message (default: do not wait)', period)
             .addOption(where())
             .addOption(formatOption())
@@ -85,8 +86,7 @@ export const queue: Noun = {
     browse: {
       description: 'Print the messages in a queue without receiving them.',
       define: (command) =>
-        onQueue(command)
-          .option('--max <n>', 'print at most this many (default: 100)', atLeastOne)
+        withCount(onQueue(command).option('--max <n>', 'print at most this many (default: 100)', atLeastOne))
           .addOption(whereOption('print only the matching messages'))
           .addOption(formatOption())
           .action(browse),
@@ -123,6 +123,10 @@ export const queue: Noun = {
       define: (command) => command.argument('<queue>').action(migrate),
     },
   },
+}
+
+function withCount(command: Command): Command {
+  return addAlias(command, '--count', '--max')
 }
 
 function where(): Option {

@@ -8,6 +8,7 @@ import { addPlaceOptions } from '../options/shared-options.ts'
 import { isBrokenPipe, newline, note, stdoutClosed, tell, tellIfUnexpected, write } from '../output.ts'
 import { Decoder } from '../print/decode.ts'
 import { jsonLine } from '../print/json-line.ts'
+import { warnOfLog } from '../print/other-kind.ts'
 import { stopSignal } from '../process/stop.ts'
 import { after } from '../process/timer.ts'
 import { addPrintOptions, addReadOptions, type PrintOptions, type ReadOptions } from '../sub/options.ts'
@@ -64,6 +65,7 @@ async function sub(given: string[], options: SubOptions): Promise<void> {
     idleTimer.begin()
     const read = async (topic: string) => {
       tellAlone(opened, topic, signal).catch(tellIfUnexpected)
+      warnOfLog(opened.peer, topic, 'log read', options.namespace).catch(tellIfUnexpected)
       const batches = await subscribe(opened, topic, options, signal)
       for await (const batch of batches) {
         await idleTimer.while(() => printer.print(batch))

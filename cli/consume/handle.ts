@@ -2,6 +2,7 @@ import { type GroupRecord, isError, type LogGroupRecord } from '../../node/index
 import { brokenPipe, newline, paint, tell, tellIfUnexpected, write, writeJson } from '../output.ts'
 import { jsonLine, logJsonLine } from '../print/json-line.ts'
 import { exec } from '../process/exec.ts'
+import type { Template } from '../sub/template.ts'
 
 export type ReceivedRecord = GroupRecord<Uint8Array> | LogGroupRecord<Uint8Array>
 /** `refused`: the command failed. `lost`: the lease expired before the outcome was reported. `--json` prints these. */
@@ -12,6 +13,7 @@ export interface HandleOptions {
   group: string | undefined
   leaseMs: number
   exec?: string
+  format?: Template
   json?: boolean
 }
 
@@ -24,7 +26,7 @@ export async function handle(record: ReceivedRecord, options: HandleOptions): Pr
   try {
     const more = { attempt, fencingToken }
     const line = () => ('partition' in record ? logJsonLine(record, more) : jsonLine(record, more))
-    await write(options.json ? line() : Buffer.concat([value, newline]))
+    await write(options.json ? line() : (options.format?.(record) ?? Buffer.concat([value, newline])))
   } catch (error) {
     await record.nack().catch(tellIfUnexpected)
     throw error

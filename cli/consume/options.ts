@@ -1,12 +1,17 @@
 /** The options that `consume`, `queue consume`, `log consume` and `group create` share. */
 import { type Command, Option } from 'commander'
 import { atLeastOne, count, period, start } from '../options/argument.ts'
+import { formatOption } from '../sub/template.ts'
 import { printConcurrency } from './run.ts'
 
 const forNewGroup = 'default for a new group'
 
 /** `unit` is the word for a record in the help. */
-export function addConsumerOptions(command: Command, unit: 'record' | 'message' = 'record'): Command {
+export function addConsumerOptions(
+  command: Command,
+  unit: 'record' | 'message' = 'record',
+  hasPartitions = false,
+): Command {
   return command
     .option(
       '--exec <command>',
@@ -19,6 +24,7 @@ export function addConsumerOptions(command: Command, unit: 'record' | 'message' 
     )
     .option('--count <n>', 'exit after this many deliveries, whether they succeeded or failed', atLeastOne)
     .option('--idle <duration>', `exit when no ${unit} has arrived for this long (default: run until Ctrl-C)`, period)
+    .addOption(formatOption(hasPartitions).conflicts('exec'))
 }
 
 /** Describes the environment of the `--exec` command. A queue has no group name. */

@@ -3,6 +3,7 @@ import { type Opened, openPeer, type PlaceOptions } from '../connect/open.ts'
 import { isBrokenPipe, note, stdoutClosed, tell } from '../output.ts'
 import { assertRunnable } from '../process/runnable.ts'
 import { stopSignal } from '../process/stop.ts'
+import type { Template } from '../sub/template.ts'
 import { handle, type Outcome, type ReceivedRecord } from './handle.ts'
 import { handleAll } from './handle-all.ts'
 import { IdleTimer } from './idle-timer.ts'
@@ -10,6 +11,7 @@ import { IdleTimer } from './idle-timer.ts'
 export interface ConsumerArguments extends PlaceOptions {
   concurrency?: number
   exec?: string
+  format?: Template
   count?: number
   idle?: number
 }

@@ -1,8 +1,9 @@
-import { type GroupPosition, type LogGroupOptions, limits } from '../../node/index.ts'
+import { GrapevineError, type GroupPosition, type LogGroupOptions, limits } from '../../node/index.ts'
 import { findsOthers } from '../connect/open.ts'
 import { type ConsumerArguments, runConsumer } from '../consume/run.ts'
 
 export interface LogConsumeArguments extends ConsumerArguments {
+  group?: string
   from?: GroupPosition
   maxReceives?: number
   deadLetter?: string
@@ -10,7 +11,10 @@ export interface LogConsumeArguments extends ConsumerArguments {
   mode?: LogGroupOptions['mode']
 }
 
-export async function consume(name: string, group: string, options: LogConsumeArguments): Promise<void> {
+export async function consume(name: string, given: string | undefined, options: LogConsumeArguments): Promise<void> {
+  const group = given ?? options.group
+  if (group === undefined || group !== (options.group ?? group))
+    throw new GrapevineError('InvalidOption', 'name one group, after the log or with --group', { option: 'group' })
   const { from, mode, maxReceives, deadLetter, leaseMs = limits.groupLeaseMs } = options
   const asked: LogGroupOptions = {
     leaseMs,

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { whereOption } from '../consume/options.ts'
 import { atLeastOne, period, start } from '../options/argument.ts'
 import { rawOption } from '../print/decode.ts'
-import { type Template, template } from './template.ts'
+import { formatOption, type Template } from './template.ts'
 
 export interface ReadOptions {
   from?: 'earliest' | 'latest' | Date
@@ -40,13 +40,4 @@ export function addReadOptions(command: Command, unit: 'topic' | 'partition'): C
 
 export function addPrintOptions(command: Command, hasPartitions = false): Command {
   return command.addOption(formatOption(hasPartitions)).addOption(rawOption())
-}
-
-export function formatOption(hasPartitions = false): Option {
-  return new Option(
-    '--format <template>',
-    'print each record with this template: %t topic, %k key, %s value, %p partition of a log, %o offset, %T time in ms, %h headers, %S and %K lengths of value and key, %R length of the value as 4 bytes, and the escapes `\\n \\t \\r \\xNN`',
-  )
-    .argParser((text) => template(text, hasPartitions))
-    .conflicts('json')
 }

@@ -1,5 +1,5 @@
 /** Templates for `--format`, which use the placeholders of kcat's `-f`. */
-import { InvalidArgumentError } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
 import type { PlainMessage } from '../../node/index.ts'
 
 type Shown = Pick<PlainMessage<Uint8Array>, 'topic' | 'key' | 'value' | 'offset' | 'time' | 'headers'> & {
@@ -68,4 +68,13 @@ function bytesOf(code: string): Buffer {
   const character = characters[code]
   if (character !== undefined) return Buffer.from(character)
   throw new InvalidArgumentError(`\\${code} is not an escape sequence. Use \\n, \\r, \\t, \\xNN, \\0NN and \\\\.`)
+}
+
+export function formatOption(hasPartitions = false): Option {
+  return new Option(
+    '--format <template>',
+    'print each record with this template: %t topic, %k key, %s value, %p partition of a log, %o offset, %T time in ms, %h headers, %S and %K lengths of value and key, %R length of the value as 4 bytes, and the escapes `\\n \\t \\r \\xNN`',
+  )
+    .argParser((text) => template(text, hasPartitions))
+    .conflicts('json')
 }
