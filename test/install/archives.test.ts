@@ -183,6 +183,7 @@ testWith(
     }
     const first = await up()
     await first.peer.queue('jobs').send('hello')
+    await first.peer.log('orders').create()
     await first.peer.log('orders').append('one')
     await wine('taskkill', '/f', '/pid', String(first.pid)).ended
     await first.ended

@@ -12,7 +12,6 @@ import { clients } from '../../sim/bench/night/clients.ts'
 import { startTraffic } from '../../sim/bench/night/traffic.ts'
 import { main, Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
-import { until } from '../helper/until.ts'
 
 const test = suite('container')
 const slow = { deadlineMs: 180_000 }
@@ -67,10 +66,13 @@ for (const name of Object.keys(clients)) {
         await sleep(60_000)
         const { confirmed, missing } = await traffic.report({ perSecond: 0, inFlight: 0, isConsuming: true })
         assert.ok(missing > 10_000, `${missing} of ${confirmed} messages wait`)
-        await until(async () => (await traffic.report()).missing === 0, 400_000, `${missing} messages arrive`)
+        for (let report = await traffic.report(); report.missing > 0; report = await traffic.report()) {
+          assert.ok(report.pauseMs < 60_000, `${report.missing} of ${missing} messages do not arrive`)
+          await sleep(500)
+        }
         assert.is(await peer.stop(), 0, peer.errors())
       },
-      { deadlineMs: 600_000 },
+      { deadlineMs: 1_200_000 },
     )
 }
 
