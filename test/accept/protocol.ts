@@ -242,11 +242,15 @@ export function acceptProtocol(test: Suite, adapter: Adapter): void {
         const before = await memoryOf(peer)
         await visit((visits * 4) / 5)
         // Fails if a connection leaves 1 KB. The noise of the heap hides that in a short run, which counts only sockets.
+        let after = before
         const isClean = async () => {
-          const { files, usedBytes } = await memoryOf(peer)
+          after = await memoryOf(peer)
+          const { files, usedBytes } = after
           return files <= before.files + 2 && (visits === visitsShort || usedBytes < before.usedBytes + visits * 800)
         }
-        await until(isClean, 20_000, 'sockets and memory are free again')
+        await until(isClean, 20_000, 'sockets and memory are free again').catch((error) => {
+          throw new Error(`${error.message}: ${JSON.stringify({ before, after })}`)
+        })
         for (const { connections, clients } of (await peer.status()).serves ?? [])
           assert.ok(connections <= 2 && clients.length <= 3, `${connections} connections, ${clients.length} clients`)
       },
@@ -269,8 +273,10 @@ async function memoryOf(peer: PeerProcess): Promise<Memory> {
   process.kill(peer.pid, 'SIGUSR2')
   const metrics = await peer.client.metrics()
   const metric = (name: string) => Number(new RegExp(`^${name} (.*)$`, 'm').exec(metrics)?.[1])
+  // V8 goes on compiling for minutes on a loaded machine, which adds a megabyte that no client holds.
+  const code = ['code', 'trusted'].map((space) => metric(`nodejs_heap_space_size_used_bytes{space="${space}"}`))
   return {
-    usedBytes: metric('nodejs_heap_size_used_bytes') + metric('nodejs_external_memory_bytes'),
+    usedBytes: metric('nodejs_heap_size_used_bytes') - code[0] - code[1] + metric('nodejs_external_memory_bytes'),
     files: metric('process_open_fds') - segmentsOf(peer),
   }
 }
