@@ -19,7 +19,11 @@ const listen = '127.0.0.1:0'
 
 const answerOf = (place, headers, body) =>
   new Promise((resolve, reject) =>
-    request(`http://${place}`, { method: body ? 'POST' : 'GET', headers, agent: new Agent({ keepAlive: true }) }, (answer) => resolve(answer.resume()))
+    request(
+      `http://${place}`,
+      { method: body ? 'POST' : 'GET', headers, agent: new Agent({ keepAlive: true }) },
+      (answer) => resolve(answer.resume()),
+    )
       .on('error', reject)
       .end(body),
   )
