@@ -42,7 +42,11 @@ export async function admit(channel: Channel, peer: PeerId, parts: AdmissionPart
   await channel.write({ generation: current.generation, proof, isPartial: isPartial(keyring) })
   const hello = await channel.read(helloShape)
   if ('ticket' in hello) return answerTicket(channel, peer, hello.ticket, parts)
-  if (hello.generation > current.generation) return receiveKeyring(channel, peer, current, parts)
+  // The other side refuses by closing the connection, which would otherwise look like a timeout.
+  if (hello.generation > current.generation)
+    return receiveKeyring(channel, peer, current, parts).catch((cause) => {
+      throw new Error('the peer has a newer secret', { cause })
+    })
 
   const proved = keyring.secrets.find(({ generation }) => generation === hello.generation)
   if (proved === undefined || !isSameKey(hello.proof, proofOf(proved, peer, parts.me)))
