@@ -100,7 +100,7 @@ test('a peer of another mesh gets nothing, and both sides are told', async ({ us
   const one = use(await member())
   const stranger = use(await member({ mesh: 'another', join: [one.host.addresses()[0] as string] }))
   await until(() => one.refused.length > 0 && stranger.refused.length > 0)
-  assert.match(one.refused[0] as string, 'does not share our cluster secret')
+  assert.match(one.refused[0] as string, /^broke off the handshake: .* another secret$/)
   assert.match(stranger.refused[0] as string, 'does not share our cluster secret')
   assert.equal(one.host.connected(), [])
   assert.equal([...one.cards.cards(), ...stranger.cards.cards()], [])
