@@ -22,6 +22,7 @@ export async function read(name: string, options: ReadArguments): Promise<void> 
   const { key, linearizable, format } = options
   if (linearizable && key === undefined)
     throw new GrapevineError('InvalidOption', '--linearizable needs --key', { option: 'linearizable' })
+  // An invalid selector fails before the command looks for a peer.
   checkWhere(options.where)
   const stop = stopSignal()
   await withPeer(

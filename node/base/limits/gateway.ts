@@ -239,10 +239,7 @@ export const gatewayLimits = {
    * must last before senders that can be refused get an error instead of waiting.
    */
   clientBlockedMs: client.blockedMs,
-  /**
-   * The timeouts for the headers and for a whole request, on the local API and the management API. Both close the
-   * connection.
-   */
+  /** The timeouts for the headers and a whole request, on every HTTP port but SQS's. Both close the connection. */
   httpHeadersMs: 15 * second,
   httpRequestMs: 60 * second,
   /** How long an idle HTTP connection stays open. A proxy that keeps it for longer may answer with 502. */
