@@ -3,6 +3,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, readdirSync } from 'node:fs'
 import { constants } from 'node:os'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'amqplib'
@@ -10,6 +11,8 @@ import * as assert from 'uvu/assert'
 import { storageError } from '../../node/storage/store/log-tail.ts'
 import { clients } from '../../sim/bench/night/clients.ts'
 import { startTraffic } from '../../sim/bench/night/traffic.ts'
+import { compiled, testWithJava } from '../client/jms/java.ts'
+import { run } from '../client/kafka/program.ts'
 import { main, Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 
@@ -18,7 +21,7 @@ const slow = { deadlineMs: 180_000 }
 
 /** A peer with the heap and the watermark of a container of 512 MiB. */
 async function smallPeer(tools) {
-  const serve = ['amqp', 'sqs', 'kafka', 'mqtt', 'stomp', 'pulsar'].map((name) => `${name}=127.0.0.1:0`).join()
+  const serve = ['amqp', 'sqs', 'kafka', 'mqtt', 'stomp', 'pulsar', 'openwire'].map((name) => `${name}=127.0.0.1:0`).join()
   const env = { NODE_OPTIONS: '--max-old-space-size=256 --max-semi-space-size=8' }
   const args = ['--no-discovery', '--max-memory', '410MiB', '--serve', serve]
   const peer = await new Neighbourhood(tools).up('a', args, { env })
@@ -76,6 +79,20 @@ for (const name of Object.keys(clients)) {
     )
 }
 
+await testWithJava(
+  test.release,
+  'a small peer survives a minute of flooding without consumers, and drains (openwire)',
+  async (tools) => {
+    const place = (name) => join(import.meta.dirname, '../client/jms/java', name)
+    const java = await compiled(tools, place('pom.xml'), [place('Flood.java')])
+    const { peer, ports } = await smallPeer(tools)
+    const [confirmed, missing] = await run(tools, java('Flood', `tcp://${ports.openwire}`))
+    assert.ok(Number(confirmed.split(' ')[1]) > 10_000, confirmed)
+    assert.is(missing, 'missing 0')
+    assert.is(await peer.stop(), 0, peer.errors())
+  },
+)
+
 test('an exceeded quota is a full disk', () => {
   const [errno, code] = [-constants.errno.EDQUOT, `Unknown system error -${constants.errno.EDQUOT}`]
   assert.is(storageError(Object.assign(new Error(code), { errno, code, syscall: 'write' }), 'x').code, 'StorageFull')
@@ -95,9 +112,9 @@ else
       const peer = spawn('unshare', args('up', '--json', '--mesh', data), { stdio: ['ignore', 'pipe', 'inherit'] })
       use(() => void peer.kill('SIGKILL'))
       assert.match((await once(createInterface(peer.stdout), 'line'))[0], '"ready"')
-      const run = (...words) => spawnSync('unshare', args(...words), { encoding: 'utf8' })
-      assert.is(run('queue', 'send', 'jobs', 'hello').stderr, 'sent 1, confirmed 1\n')
-      assert.is(run('queue', 'receive', 'jobs', '--ack', '--wait', '20s').stdout, 'hello\n')
+      const command = (...words) => spawnSync('unshare', args(...words), { encoding: 'utf8' })
+      assert.is(command('queue', 'send', 'jobs', 'hello').stderr, 'sent 1, confirmed 1\n')
+      assert.is(command('queue', 'receive', 'jobs', '--ack', '--wait', '20s').stdout, 'hello\n')
       peer.kill('SIGTERM')
       assert.is((await once(peer, 'exit'))[0], 0)
     },
