@@ -4,6 +4,8 @@ import type { CodecName, LogOptions, LogStatus, LogSummary } from '../../base/ty
 import { isOwn } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { Coordination } from '../coordinator/coordination.ts'
+import { Deposits } from '../forward/deposits.ts'
+import { Origins } from '../forward/origins.ts'
 import { queueGroup } from '../group/settings.ts'
 import { checkLogOptions } from '../log/access/settings.ts'
 import type { LogHooks } from '../log/hooks.ts'
@@ -22,16 +24,18 @@ import { codecOf } from '../topic/codec.ts'
 import { PublicLog } from './log.ts'
 import { logStatusesOf } from './status.ts'
 
-type Options = LogsOptions & DeadLetterParts & Pick<LogBindingsOptions, 'routing'> & { queueHost: QueueHost }
+type Options = LogsOptions & DeadLetterParts & Pick<LogBindingsOptions, 'routing' | 'intake'> & { queueHost: QueueHost }
 
 export class Logs extends ReplicatedLogs {
   readonly coordination = new Coordination(this)
   readonly sharing = new Sharing(this)
+  readonly origins = new Origins(this)
+  readonly deposits: Deposits
   readonly groups: LogGroups
   readonly queues: LogQueues
   readonly bindings: LogBindings
   readonly hooks: LogHooks = {
-    append: (...sending) => this.queues.append(...sending),
+    append: (replica, ...sending) => this.origins.beforeAppend(replica) && this.queues.append(replica, ...sending),
     mayTransfer: (topic) => !this.coordination.runsOn(topic) && this.queues.mayTransfer(topic),
     needsHeartbeats: () => this.queues.isInUse,
     noMajority: (...failure) => this.queues.noMajority(...failure),
@@ -54,6 +58,7 @@ export class Logs extends ReplicatedLogs {
     super(options)
     this.groups = new LogGroups(this, options)
     this.queues = new LogQueues(this, options.queueHost, options.topicRegistry)
+    this.deposits = new Deposits(this)
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
   }
 
@@ -86,8 +91,9 @@ export class Logs extends ReplicatedLogs {
 
   /** Makes all local group members hand over their partitions and leave their groups. */
   async drain(): Promise<void> {
-    this.bindings.close()
-    await Promise.all([...[...this.groups.members].map((member) => member.leave()), this.queues.drain()])
+    const forwarding = this.bindings.close()
+    const leaving = [...this.groups.members].map((member) => member.leave())
+    await Promise.all([forwarding, ...leaving, this.queues.drain()])
   }
 
   override close(): Promise<void> {

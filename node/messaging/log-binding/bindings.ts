@@ -3,25 +3,41 @@
  * forward the records. See docs/internals/logs.md, "Bindings".
  */
 
-import { GrapevineError, optionError } from '../../base/errors.ts'
+import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Timer } from '../../base/ports.ts'
-import { operatingErrors, sendErrors } from '../../base/tasks.ts'
-import type { LogBinding, LogGroup, Peer, PeerId, TopicName } from '../../base/types.ts'
+import type { LogBinding, LogGroupOptions, PeerId, TopicName } from '../../base/types.ts'
 import { nameOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
+import type { Deposits } from '../forward/deposits.ts'
+import { inOrder, preparing, type Store, sending } from '../forward/destination.ts'
+import { Duties, type Duty } from '../forward/duties.ts'
+import { FlowBlocked, Forwarder } from '../forward/forwarder.ts'
+import { openLogSource } from '../forward/log-source.ts'
+import type { Origins } from '../forward/origins.ts'
 import type { LogEntry } from '../log/catalog/entries.ts'
 import type { LogContext } from '../log/context.ts'
 import type { LogsOptions } from '../log/options.ts'
+import type { PublicLogGroup } from '../log-group/group.ts'
+import type { Intake } from '../queue/intake.ts'
+import type { LogQueues } from '../queue/log/log-queues.ts'
 import type { Destination } from '../routing/entries.ts'
 import type { Routing } from '../routing/routing.ts'
 import { bindingEntries, bindingPrefixOf, type CheckedBinding, storedBinding } from './entries.ts'
-import { forward } from './forward.ts'
+import { letterOf } from './letter.ts'
 
 export interface LogBindingsOptions extends Pick<LogsOptions, 'registry' | 'members' | 'tell' | 'view'> {
   me: PeerId
-  logs: LogContext & Pick<Peer, 'log'>
+  logs: LogContext & {
+    readonly origins: Origins
+    readonly deposits: Deposits
+    readonly queues: LogQueues
+    log<T>(
+      name: string,
+      options: { codec: 'bytes' },
+    ): { group(name: string, options: LogGroupOptions): PublicLogGroup<T> }
+  }
+  intake: Intake
   routing: Pick<Routing, 'prepare' | 'deletedAt' | 'sendTo'>
 }
 
@@ -34,13 +50,12 @@ interface Binding extends Destination {
 
 export class LogBindings {
   readonly #options: LogBindingsOptions
-  /** The bindings that this peer forwards, by the name of their group. */
-  readonly #running = new Map<string, { binding: Binding; stop: AbortController }>()
-  #checking: Timer | undefined
-  #isClosed = false
+  readonly #duties: Duties
 
   constructor(options: LogBindingsOptions) {
     this.#options = options
+    const list = () => new Map(this.#all(bindingEntries).map((binding) => [binding.group, this.#dutyOf(binding)]))
+    this.#duties = new Duties(options.logs.steady, list)
   }
 
   list(log: LogEntry): LogBinding[] {
@@ -85,61 +100,58 @@ export class LogBindings {
     if (name.startsWith(bindingEntries) || name.startsWith('log/')) this.watch()
   }
 
-  /** Starts to check periodically which bindings this peer must forward. The checks end when no binding is left. */
   watch(): void {
-    if (this.#isClosed || this.#checking !== undefined) return
-    if (this.#all(bindingEntries).length > 0)
-      this.#checking = this.#options.logs.steady.every(limits.logBindingRetryMs, () => this.#check())
+    this.#duties.watch()
   }
 
-  close(): void {
-    this.#isClosed = true
-    this.#checking?.cancel()
-    for (const { stop } of this.#running.values()) stop.abort()
+  close(): Promise<void> {
+    return this.#duties.close()
   }
 
-  #check(): void {
-    const all = this.#all(bindingEntries)
-    for (const { binding, stop } of this.#running.values())
-      if (this.#current(binding) === undefined || !this.#isMine(binding)) stop.abort()
-    for (const binding of all) if (!this.#running.has(binding.group) && this.#isMine(binding)) this.#start(binding)
-    if (all.length > 0) return
-    this.#checking?.cancel()
-    this.#checking = undefined
-  }
-
-  #isMine({ log }: Binding): boolean {
+  #dutyOf(binding: Binding): Duty | undefined {
     const { members, me } = this.#options
-    return members.ranked(log.name).slice(0, limits.logBindingPeers).includes(me)
+    const isMine = members.ranked(binding.log.name).slice(0, limits.logBindingPeers).includes(me)
+    return isMine ? (signal) => this.#forward(binding, signal) : undefined
   }
 
-  #start(binding: Binding): void {
-    const { routing } = this.#options
-    const [stop, group, log] = [
-      new AbortController(),
-      this.#groupOf(binding.log, binding.group),
-      nameOf(binding.log.name),
-    ]
-    this.#running.set(binding.group, { binding, stop })
-    const run = async () => {
-      // After a failure, the next check starts the binding again.
-      await forward({
-        tasks: this.#options.logs.clock.tasks,
-        log,
-        group,
-        signal: stop.signal,
-        send: async (letter) => {
-          const current = this.#current(binding)
-          // A message that is sent to a deleted queue would create the queue again.
-          if (current === undefined)
-            throw new GrapevineError('GroupDeleted', 'the binding was removed', { topic: log, group: binding.group })
-          await routing.sendTo(binding, letter, current.route ?? log)
-        },
-      }).catch(this.#options.logs.clock.tasks.reporting('forward records', sendErrors))
-      this.#running.delete(binding.group)
-      if (!this.#isClosed && this.#current(binding) === undefined) await group.delete()
-    }
-    run().catch(this.#options.logs.clock.tasks.reporting('end a binding', operatingErrors))
+  async #forward(binding: Binding, signal: AbortSignal): Promise<void> {
+    const { logs, members } = this.#options
+    const [log, group] = [nameOf(binding.log.name), this.#groupOf(binding.log, binding.group)]
+    let origins: Origins | undefined
+    await new Forwarder({
+      clock: logs.steady,
+      windowMax: limits.logBindingInFlightMax,
+      openSource: async () => {
+        this.#requireCurrent(binding)
+        origins = members.lacking('forwarding').length === 0 ? logs.origins : undefined
+        return openLogSource({ id: binding.log.id, group, origins, contentOf: (record) => letterOf(log, record) })
+      },
+      openDestination: () => inOrder(logs.steady, async (parcels) => this.#storeOf(binding, origins)(parcels)),
+    }).run(signal)
+    if (!this.#duties.isClosed && this.#current(binding) === undefined) await group.delete()
+  }
+
+  #storeOf(binding: Binding, origins: Origins | undefined): Store {
+    const { logs, routing, intake } = this.#options
+    const { to, name, group, route = nameOf(binding.log.name) } = this.#requireCurrent(binding)
+    const queue = to === 'queue' && origins !== undefined ? logs.queues.catalog.find(name) : undefined
+    if (queue === undefined)
+      return sending(
+        (parcel) => routing.sendTo(binding, parcel, route),
+        () => to === 'queue' && intake.mustAdmit(name, undefined),
+      )
+    const ruled = intake.headersFor(name, {})
+    return preparing(
+      (parcel) => ({ ...parcel, headers: { ...parcel.headers, ...ruled } }),
+      logs.deposits.inQueue(queue, { name: group, isOrdered: true }),
+    )
+  }
+
+  /** A message that is sent to a deleted queue would create the queue again. */
+  #requireCurrent(binding: Binding): Binding {
+    const current = this.#current(binding)
+    if (current === undefined) throw new FlowBlocked('the binding was removed')
+    return current
   }
 
   /** Reads the binding again. Returns undefined if it has been removed, or replaced by a binding with another group. */
@@ -148,7 +160,7 @@ export class LogBindings {
     return current?.group === group ? current : undefined
   }
 
-  #groupOf({ name, id }: LogEntry, group: string): LogGroup<Uint8Array> {
+  #groupOf({ name, id }: LogEntry, group: string): PublicLogGroup<Uint8Array> {
     const { logs } = this.#options
     // A log that has lost its name is read-only, and is known by its id.
     const log = logs.log<Uint8Array>(logs.entries.find(name)?.id === id ? name : `${name}@${id}`, { codec: 'bytes' })

@@ -64,6 +64,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   readonly #parts: LogGroupParts
   readonly #settings: ReturnType<typeof checkLogGroupOptions>
   #joining: Promise<LogMember> | undefined
+  #isForwarded = false
   /** The group members that this object has started, including members that are still leaving. */
   readonly #members = new Set<LogMember | SharedMember>()
 
@@ -99,6 +100,12 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     }
     if (!consumer.isOver) join().catch((error) => consumer.fail(error))
     return consumer
+  }
+
+  /** Like `consume`, for the forwarder. See `HoldingOptions.isForwarded`. */
+  forward(): LogConsumer<T> {
+    this.#isForwarded = true
+    return this.consume({ concurrency: Number.POSITIVE_INFINITY })
   }
 
   #consumeShared(mode: SharingMode, options: ConsumeOptions): LogConsumer<T> {
@@ -301,6 +308,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
       topicOf: (partition) => logTopicOf(entry.id, partition),
       leaseMs,
       maxReceives,
+      isForwarded: this.#isForwarded,
       startOf,
       sendToDeadLetters: this.#deadLetterSender(entry),
       onLeaving: () => {
@@ -346,7 +354,10 @@ export class PublicLogGroup<T> implements LogGroup<T> {
 
   async #move(topic: TopicName, partition: number, to: StartPosition): Promise<void> {
     const progress = await this.#progressFrom(topic, partition, to)
-    await this.#change(topic, this.#register, (version) => progress.encode(version, undefined))
+    await this.#change(topic, this.#register, (version) => {
+      progress.seek = version || undefined
+      return progress.encode(version, undefined)
+    })
   }
 
   /**

@@ -32,6 +32,7 @@ export interface LogDelivery {
   readonly attempt: number
   /** The fencing token. It is the version number of the group's stored progress when this member took the partition. */
   readonly term: number
+  readonly seek?: number | undefined
   /** The deadline. The record is redelivered unless the consumer settles or extends the delivery before this time. */
   until: number
   /** The reason why the delivery has ended. Undefined while the delivery can still be settled. */
@@ -60,6 +61,8 @@ export interface HoldingOptions {
   readonly clock: Clock
   readonly leaseMs: number
   readonly maxReceives: number
+  /** If true, records are delivered in the order of their offsets whatever their keys, and have no deadline. */
+  readonly isForwarded?: boolean | undefined
   readonly holder: Holder
   readonly progress: Progress
   /** The version of the group's stored progress after this member took the partition. */
@@ -85,7 +88,7 @@ interface Waiter {
 export class Holding implements DeliverySource {
   readonly #options: HoldingOptions
   readonly #token: number
-  readonly #window = new Window()
+  readonly #window: Window
   readonly #reader: ReadAhead
   readonly #inFlight = new Set<LogDelivery>()
   /** The number of records that are being moved to the dead-letter queue. */
@@ -109,10 +112,11 @@ export class Holding implements DeliverySource {
     this.#options = options
     this.#token = options.version
     this.#version = options.version
+    this.#window = new Window({ ignoresKeys: options.isForwarded })
     // One of the records may have crashed the previous holder, and may crash us too. A crash costs every in-flight
     // record one delivery attempt. So after a failure, start with a limit of one record in flight. Each finished record
     // raises the limit by one.
-    this.#inFlightMax = options.isAfterFailure ? 1 : Number.POSITIVE_INFINITY
+    this.#inFlightMax = options.isAfterFailure && !options.isForwarded ? 1 : Number.POSITIVE_INFINITY
     const onSkipped = () => {
       this.#isChanged = true
       this.#writeSoon()
@@ -128,7 +132,7 @@ export class Holding implements DeliverySource {
   /** Starts the delivery of the next record. Returns undefined if no record can be delivered now. */
   take(onEnd: () => void): LogDelivery | undefined {
     if (this.#isUnsure || this.#isLeaving || this.#isOver || this.#inFlight.size >= this.#inFlightMax) return undefined
-    const { clock, number, leaseMs, maxReceives } = this.#options
+    const { clock, number, leaseMs, maxReceives, isForwarded, progress } = this.#options
     const now = clock.now()
     const record = this.#window.take(now)
     if (this.#window.waiting < limits.logGroupAheadMin) this.#reader.load()
@@ -148,7 +152,8 @@ export class Holding implements DeliverySource {
       index: record.offset,
       attempt: tries + 1,
       term: this.#token,
-      until: now + leaseMs,
+      seek: progress.seek,
+      until: isForwarded ? Number.POSITIVE_INFINITY : now + leaseMs,
       end: undefined,
       onEnd,
     }

@@ -20,7 +20,7 @@ import type { GroupContext } from './groups.ts'
 import { Holding, type HoldingOptions, type LogDelivery } from './holding.ts'
 import type { OpenRecord } from './window.ts'
 
-export interface LogMemberOptions extends Pick<HoldingOptions, 'group' | 'leaseMs' | 'maxReceives'> {
+export interface LogMemberOptions extends Pick<HoldingOptions, 'group' | 'leaseMs' | 'maxReceives' | 'isForwarded'> {
   readonly logs: GroupContext
   readonly log: TopicName
   /** Returns the topic that stores a partition of the log. */
@@ -304,7 +304,7 @@ export class LogMember {
       'copy' | 'progress' | 'holder' | 'version' | 'isAfterFailure'
     >,
   ): void {
-    const { logs, group, leaseMs, maxReceives, sendToDeadLetters } = this.#options
+    const { logs, group, leaseMs, maxReceives, isForwarded, sendToDeadLetters } = this.#options
     const name = `${progressPrefix}${group}`
     const holding = new Holding({
       ...taken,
@@ -315,6 +315,7 @@ export class LogMember {
       clock: this.#clock,
       leaseMs,
       maxReceives,
+      isForwarded,
       write: (value, expect, isNews) => logs.setRegister(taken.copy.topic, { name, expect, value, isNews }),
       sendToDeadLetters: async (record, reason, attempts) => {
         await sendToDeadLetters(number, record, reason, attempts)

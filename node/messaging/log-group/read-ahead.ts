@@ -139,7 +139,8 @@ export class ReadAhead {
 function openRecordOf(part: LogPart, at: number): OpenRecord {
   const { records, author, seq } = part
   const head = { author, fields: { time: part.timeOf(at) - records.timeDelta(at), seq } }
-  return { offset: part.offsetOf(at), key: records.key(at), batch: { head, records }, at, notBefore: 0 }
+  const [offset, exact] = [part.offsetOf(at), part.exact?.[at]]
+  return { offset, key: records.key(at), batch: { head, records }, at, exact, notBefore: 0 }
 }
 
 /** Reads the record at `offset`. Returns undefined if the record cannot be read at the moment. */

@@ -1,6 +1,7 @@
 /** Defines the object that an application receives for each record when it consumes a log through a group. */
 
 import type { FeedId, Headers, LogGroupRecord, PeerId, PlainMessage, QueueRecord, TopicName } from '../../base/types.ts'
+import type { BlockRecord } from '../../base/wire/block-record.ts'
 import { receiptOf, Settlement } from '../group/delivery/delivered-record.ts'
 import { decodeValue } from '../log/state/log-part.ts'
 import type { Codec } from '../topic/codec.ts'
@@ -72,6 +73,20 @@ export class DeliveredLogRecord<T> implements LogGroupRecord<T>, QueueRecord<T> 
 
   get attempt(): number {
     return this.#delivery.attempt
+  }
+
+  get exact(): BlockRecord | undefined {
+    return this.#delivery.record.exact
+  }
+
+  /** The record's number among the redriven dead letters. */
+  get redriven(): number | undefined {
+    return this.#delivery.record.redriven
+  }
+
+  /** Changes with each seek of the group. */
+  get seek(): number {
+    return this.#delivery.seek ?? 0
   }
 
   get fencingToken(): number {

@@ -9,6 +9,7 @@
  */
 
 import type { PeerId } from '../../base/types.ts'
+import type { BlockRecord } from '../../base/wire/block-record.ts'
 import type { RecordView } from '../log/state/log-part.ts'
 
 /** The author and the time of a record. */
@@ -25,6 +26,8 @@ export interface OpenRecord {
   readonly batch: { readonly head: AppendHead; readonly records: RecordView }
   /** The record's position in the batch. */
   readonly at: number
+  /** Set if the record is part of a block. */
+  readonly exact?: BlockRecord | undefined
   /** The earliest time at which the record may be redelivered after a nack. */
   notBefore: number
 }
@@ -39,6 +42,11 @@ export class Window {
   readonly #returned = new Set<OpenRecord>()
   #size = 0
   #bytes = 0
+  readonly #ignoresKeys: boolean
+
+  constructor({ ignoresKeys = false } = {}) {
+    this.#ignoresKeys = ignoresKeys
+  }
 
   /** The number of unfinished records in the window, including records in flight. */
   get size(): number {
@@ -60,7 +68,7 @@ export class Window {
     this.#size++
     this.#bytes += sizeOf(record)
     const { key } = record
-    if (key === undefined) {
+    if (key === undefined || this.#ignoresKeys) {
       insert(this.#keyless, record)
       return
     }
@@ -88,7 +96,7 @@ export class Window {
 
   /** Puts back an unfinished record for redelivery. */
   putBack(record: OpenRecord): void {
-    if (record.key === undefined) {
+    if (record.key === undefined || this.#ignoresKeys) {
       this.#returned.add(record)
       insert(this.#keyless, record)
     } else insert(this.#keyed, record)
@@ -99,7 +107,7 @@ export class Window {
     this.#size--
     this.#bytes -= sizeOf(record)
     const { key } = record
-    if (key === undefined) {
+    if (key === undefined || this.#ignoresKeys) {
       this.#returned.delete(record)
       return
     }

@@ -48,6 +48,7 @@ const stored = z.object({
   /** One pair for each record whose delivery has failed: [distance from `next`, number of failed deliveries]. */
   tries: z.array(pair).default([]),
   missed: z.number().default(0),
+  seek: z.number().optional(),
   redriven: storedRedriven.optional(),
   /** If set, the holder must start at the first record that was appended at or after this time. */
   time: z.number().optional(),
@@ -76,6 +77,8 @@ export class Progress {
   /** The finished offsets after `next`. */
   readonly done = new OffsetSet()
   shared: SharedState | undefined
+  /** Changes with each seek. */
+  seek: number | undefined
   readonly #tries = new Map<number, number>()
   #missed = 0
 
@@ -87,12 +90,13 @@ export class Progress {
   }
 
   static decode({ value }: Register): Progress {
-    const { next, time, holder, done, tries, missed, redriven, shared } = stored.parse(
+    const { next, time, holder, done, tries, missed, seek, redriven, shared } = stored.parse(
       JSON.parse(Buffer.from(value).toString()),
     )
     const progress = new Progress(time === undefined ? { offset: next } : { time }, holder, new Redriven(redriven))
     for (const [from, count] of done) progress.done.add(next + from, next + from + count)
     progress.shared = shared
+    progress.seek = seek
     progress.#missed = missed
     for (const [from, count] of tries) progress.#tries.set(next + from, count)
     return progress
@@ -104,13 +108,13 @@ export class Progress {
    * succeeded.
    */
   encode(after: number, holder: Holder | undefined): Uint8Array {
-    const { time, redriven, shared } = this
+    const { time, seek, redriven, shared } = this
     const next = this.#next
     const kept = shared === undefined ? this.#tries : [...this.#tries].slice(0, storedTriesMax)
     const tries = [...kept].map(([offset, count]) => [offset - next, count])
     const done = shared === undefined ? this.done.ranges().map(([from, to]) => [from - next, to - from]) : []
     const missed = this.#missed
-    return Buffer.from(JSON.stringify({ after, holder, next, done, tries, missed, time, redriven, shared }))
+    return Buffer.from(JSON.stringify({ after, holder, next, done, tries, missed, seek, time, redriven, shared }))
   }
 
   /**

@@ -91,6 +91,11 @@ export interface Append {
   readonly hasBlocks?: boolean | undefined
   readonly items: readonly (AppendItem & { readonly record: Omit<RecordInput, 'time'> })[]
   readonly screen?: Screen
+  /**
+   * Called with the number of leading items that the leader has taken, unless that is 0. Returns registers, which
+   * commit together with those items. The items must be new, and must fit into one batch.
+   */
+  readonly onTaken?: (count: number) => ReadonlyMap<string, Uint8Array>
 }
 
 /** Lets the log's user decide about each new record. It replaces the `expect` conditions. */

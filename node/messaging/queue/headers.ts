@@ -8,6 +8,7 @@ import {
   deadLetterHeaders,
   deathsHeader,
   earlierPrefix,
+  linkHeaders,
   ownPrefix,
   type Retained,
   retainedText,
@@ -133,7 +134,13 @@ function readAttributes(headers: Headers): SendAttributes {
  * dropped as a duplicate of itself.
  */
 const perSendHeaders: string[] = [notBefore, expires, expiresDead, sendHeaders.retained, dedup, dedupScope]
-const headersNotResent = new Set<string>([...Object.values(deadLetterHeaders), deathsHeader, level, ...perSendHeaders])
+const headersNotResent = new Set<string>([
+  ...Object.values(deadLetterHeaders),
+  deathsHeader,
+  linkHeaders.via,
+  level,
+  ...perSendHeaders,
+])
 
 /** With a new `priority`, the rank that the earlier sender gave is removed too. */
 export function headersToResend(headers: Headers, priority?: number): Headers {

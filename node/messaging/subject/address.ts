@@ -26,6 +26,8 @@ export interface SubjectFilter {
   readonly notFrom?: string | undefined
   /** The highest quality of service with which the messages are delivered. Default: 1. */
   readonly qos?: Qos | undefined
+  /** If true, messages with QoS 0 also wait while the session is offline. */
+  readonly keepsAll?: boolean | undefined
   /** A number that a session stores with the filter for its gateway. */
   readonly tag?: number | undefined
 }

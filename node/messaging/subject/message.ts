@@ -1,5 +1,5 @@
 /** A message as subscribers receive it. All subscribers that read it together share one object. */
-import { sendHeaders } from '../../base/message/headers.ts'
+import { linkHeaders, sendHeaders } from '../../base/message/headers.ts'
 import type { FeedId, Headers } from '../../base/types.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -69,6 +69,7 @@ const deliveryHeaders = new Set<string>([
   subjectHeaders.origin,
   subjectHeaders.retry,
   sendHeaders.dedup,
+  ...Object.values(linkHeaders),
 ])
 
 /**

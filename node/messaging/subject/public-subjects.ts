@@ -8,6 +8,7 @@ import { checkWhere } from '../../base/message/where.ts'
 import type {
   CodecName,
   SubjectBinding,
+  SubjectLogBinding,
   SubjectPublishOptions,
   SubjectSubscribeOptions,
   SubjectSubscriber,
@@ -18,8 +19,9 @@ import type {
 } from '../../base/types.ts'
 import { checkNames, checkNamespace, checkSignal, checkTexts, invalidArgument } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
-import { defaultNamespace, storedNameOf } from '../../base/wire/namespace.ts'
+import { defaultNamespace, nameOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { isSubjectFilter, isSubjectName } from '../../base/wire/subject.ts'
+import { parseTopic } from '../../base/wire/topic.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import { decodedOf, type OpenSubscription, PublicSubscription, type SubscriptionEvents } from './public-subscription.ts'
 
@@ -27,10 +29,11 @@ export type SubscribeRequest = Omit<SubjectSubscribeOptions, 'signal'> & { filte
 
 /** Works with bytes, in one namespace. Its arguments are valid. */
 export interface SubjectBackend
-  extends Pick<Subjects<Uint8Array>, 'publish' | 'subscribers' | 'deleteSubscriber' | 'bindings'> {
+  extends Pick<Subjects<Uint8Array>, 'publish' | 'subscribers' | 'deleteSubscriber' | 'bindings' | 'logBindings'> {
   open(request: SubscribeRequest, events: SubscriptionEvents): OpenSubscription
   retained(filter: string, max: number): Promise<SubjectValue<Uint8Array>[]>
   change(change: 'bind' | 'unbind', binding: SubjectBinding): Promise<void>
+  changeLog(change: 'bind' | 'unbind', binding: SubjectLogBinding): Promise<void>
 }
 
 const retainedByDefault = 1_000
@@ -117,6 +120,26 @@ export class PublicSubjects<T> implements Subjects<T> {
 
   bindings(): Promise<SubjectBinding[]> {
     return this.#backend.bindings()
+  }
+
+  bindLog(log: string, filter: string, options: { where?: string } = {}): Promise<void> {
+    return this.#changeLog('bind', log, filter, options)
+  }
+
+  unbindLog(log: string, filter: string, options: { where?: string } = {}): Promise<void> {
+    return this.#changeLog('unbind', log, filter, options)
+  }
+
+  logBindings(): Promise<SubjectLogBinding[]> {
+    return this.#backend.logBindings()
+  }
+
+  async #changeLog(change: 'bind' | 'unbind', log: string, filter: string, options: { where?: string }): Promise<void> {
+    if (typeof log !== 'string' || nameOf(storedNameOf(this.#namespace, parseTopic(log)) ?? '') !== log)
+      throw invalidArgument('log', log, 'the name of a log')
+    checkFilter(filter)
+    checkNames('bindSubjects', options)
+    await this.#backend.changeLog(change, { log, filter, where: checkWhere(options.where)?.text })
   }
 
   async #change(change: 'bind' | 'unbind', queue: string, filter: string, options: { where?: string }): Promise<void> {

@@ -135,10 +135,13 @@ export class SessionReading {
       this.#progress.sent = { ...merged(this.#readers.log, this.#progress.sent, this.#readers.position) }
       for (const interest of subscriber.interests.values()) interest.from = undefined
     }
-    const filters = Array.from(subscriber.interests.values(), ({ filter, selector, notFrom, qos, tag, from }) => {
-      const owesRetained = (qos !== 0 && this.subscription.owesRetained(filter)) || undefined
-      return { filter, selector: selector?.text, notFrom, qos, tag, from, owesRetained }
-    })
+    const filters = Array.from(
+      subscriber.interests.values(),
+      ({ filter, selector, notFrom, qos, keepsAll, tag, from }) => {
+        const owesRetained = (qos !== 0 && this.subscription.owesRetained(filter)) || undefined
+        return { filter, selector: selector?.text, notFrom, qos, keepsAll, tag, from, owesRetained }
+      },
+    )
     const [from] = this.#pending?.values() ?? []
     const pending = from && { ids: [...(this.#pending?.keys() ?? [])], from }
     return { filters, sent: this.#progress.sent, held: [...this.held], seen: subscriber.seen, pending }

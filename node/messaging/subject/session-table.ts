@@ -54,6 +54,7 @@ const storedSession = z.object({
         tag: z.number().optional(),
         from: position.optional(),
         /** Set until all retained values of the filter have been delivered. */
+        keepsAll: z.boolean().optional(),
         owesRetained: z.boolean().optional(),
       }),
     )

@@ -87,6 +87,9 @@ export class Subscriber {
 }
 
 /** Whether the message waits for the filter's session while that is offline. */
-export function isKeptFor({ qos }: Pick<SubjectFilter, 'qos'>, { headers }: SubjectMessage): boolean {
-  return qos !== 0 && qosOf(headers) !== 0
+export function isKeptFor(
+  { qos, keepsAll }: Pick<SubjectFilter, 'qos' | 'keepsAll'>,
+  { headers }: SubjectMessage,
+): boolean {
+  return keepsAll === true || (qos !== 0 && qosOf(headers) !== 0)
 }

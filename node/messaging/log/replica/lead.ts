@@ -218,7 +218,8 @@ export class Lead {
   append(append: Append, onOutcomes: OnOutcomes): void {
     const { items } = append
     this.#options.stored.contents.forget(append.publisher, append.floor)
-    if (append.hasBlocks) for (const item of items) this.#appendBlock(append, item, onOutcomes)
+    if (append.onTaken !== undefined) this.#appendWithRegisters(append, onOutcomes)
+    else if (append.hasBlocks) for (const item of items) this.#appendBlock(append, item, onOutcomes)
     // Records that follow a missed request get no response, so the publisher sends all of them again, in order.
     else if (this.#takeTurn(append, items[0]?.number ?? 0, items.at(-1)?.number ?? 0))
       this.#appendRecords(append, onOutcomes)
@@ -234,6 +235,26 @@ export class Lead {
     if (this.#received.size >= limits.logPublishersMax) this.#received.clear()
     this.#received.set(publisher, Math.max(last, received))
     return true
+  }
+
+  /** Stops at the first item that is refused, which gets no outcome if the screen has refused it. */
+  #appendWithRegisters(append: Append, onOutcomes: OnOutcomes): void {
+    const { items, hasBlocks, screen, onTaken } = append
+    const { contents } = this.#options.stored
+    const batch = this.#batchFor(sizeOf(items, 0, items.length), items.length, hasBlocks ? 'blocks' : 'records')
+    let count = 0
+    for (const item of items) {
+      const { end } = contents
+      const verdict = hasBlocks ? this.#appendBlock(append, item, onOutcomes) : screen?.judge(item)
+      if (hasBlocks ? contents.end === end : verdict === 'full') break
+      if (!hasBlocks && verdict === undefined) {
+        this.#add(append, count, count + 1, onOutcomes)
+        screen?.onAdded(end, item.record)
+      }
+      count++
+    }
+    // If the records overflow, the registers come last, so that a crash can cause a duplicate but no loss.
+    if (count > 0 && onTaken !== undefined) this.#addChanges(this.#queue.at(-1) ?? batch, onTaken(count))
   }
 
   #appendRecords(append: Append, onOutcomes: OnOutcomes): void {
@@ -391,11 +412,16 @@ export class Lead {
   /** Changes registers unconditionally, and in one batch. */
   setRegisters(values: ReadonlyMap<string, Uint8Array>): void {
     const bytes = [...values.values()].reduce((sum, { length }) => sum + length, 0)
-    const batch = this.#batchFor(bytes)
-    for (const [name, value] of values) batch.changes.push(this.#options.stored.registers.set(name, value))
-    batch.bytes += bytes
-    this.#queuedBytes += bytes
+    this.#addChanges(this.#batchFor(bytes), values)
     this.#run()
+  }
+
+  #addChanges(batch: OpenBatch, values: ReadonlyMap<string, Uint8Array>): void {
+    for (const [name, value] of values) {
+      batch.changes.push(this.#options.stored.registers.set(name, value))
+      batch.bytes += value.length
+      this.#queuedBytes += value.length
+    }
   }
 
   remove(removal: Removal): void {

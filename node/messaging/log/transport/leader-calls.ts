@@ -1,7 +1,7 @@
 /**
  * Request-response calls to the leader of a partition, which may be this peer. A call is sent again to each new leader
- * until a response arrives, so handlers must tolerate a repeated request. Requests and responses are JSON. A response
- * can also have binary `data`.
+ * until a response arrives, so handlers must tolerate a repeated request. Requests and responses are JSON, and can
+ * also have binary `data`.
  */
 
 import { closedError, GrapevineError } from '../../../base/errors.ts'
@@ -70,19 +70,17 @@ export class LeaderCalls {
   }
 
   /** Throws `WireError`. */
-  onCall(from: ReplicaId, topic: TopicName, { id, name, json }: LogMessage & { type: 'call' }): void {
-    this.#handle(topic, name, parsed(json), (answer) => {
+  onCall(from: ReplicaId, topic: TopicName, { id, name, json, data }: LogMessage & { type: 'call' }): void {
+    this.#handle(topic, name, parsed(json, data), (answer) => {
       if (answer === undefined) this.#logs.leaders.sendView(from, topic)
-      const { data, ...rest } = answer ?? {}
-      const response = { json: answer && JSON.stringify(rest), data: data && Buffer.concat(data) }
+      const response = answer === undefined ? { json: undefined, data: undefined } : encoded(answer)
       this.#logs.remotes?.send(from, topic, { type: 'called', id, ...response })
     })
   }
 
   /** Throws `WireError`. */
   onCalled(from: ReplicaId, { id, json, data }: LogMessage & { type: 'called' }): void {
-    const answer = json === undefined ? undefined : { ...parsed(json), ...(data && { data: [buffer(data)] }) }
-    this.#onAnswer(from, id, answer)
+    this.#onAnswer(from, id, json === undefined ? undefined : parsed(json, data))
   }
 
   /** Call this when a partition has a new leader. */
@@ -129,8 +127,7 @@ export class LeaderCalls {
     if (leader === undefined) return
     const request = typeof pending.request === 'function' ? pending.request() : pending.request
     if (leader === me) this.#handle(topic, name, request, (answer) => this.#onAnswer(leader, id, answer))
-    else if (!remotes?.send(leader, topic, { type: 'call', id, name, json: JSON.stringify(request) }))
-      pending.sentTo = undefined
+    else if (!remotes?.send(leader, topic, { type: 'call', id, name, ...encoded(request) })) pending.sentTo = undefined
   }
 
   #onAnswer(from: ReplicaId, id: number, answer: Answer | undefined): void {
@@ -165,8 +162,12 @@ export class LeaderCalls {
   }
 }
 
-function parsed(json: string): object {
+function encoded({ data, ...rest }: Answer): { json: string; data: Uint8Array | undefined } {
+  return { json: JSON.stringify(rest), data: data && (data.length === 1 ? data[0] : Buffer.concat(data)) }
+}
+
+function parsed(json: string, data: Uint8Array | undefined): object {
   const value = jsonOf(json)
   if (value === undefined) throw new WireError('a call is not JSON')
-  return Object(value)
+  return data === undefined ? Object(value) : { ...Object(value), data: [buffer(data)] }
 }

@@ -123,7 +123,7 @@ export type LogMessage =
   /** Like `append`, but each record is a block. It is a separate message, which earlier versions ignore. */
   | { type: 'blocks'; request: AppendRequest }
   /** See `leader-calls.ts`. A response without `json` declines the call. */
-  | { type: 'call'; id: number; name: string; json: string }
+  | { type: 'call'; id: number; name: string; json: string; data?: Uint8Array | undefined }
   | { type: 'called'; id: number; json: string | undefined; data: Uint8Array | undefined }
   | { type: 'appended'; publisher: string; outcomes: readonly AppendOutcome[] }
   | { type: 'register'; id: number; request: RegisterRequest }
@@ -227,7 +227,8 @@ function bodyOf(message: LogMessage): Uint8Array {
     case 'blocks':
       return encodeRequest(message.request)
     case 'call':
-      return out.int(1, message.id).text(2, message.name).text(3, message.json).finish()
+      out.int(1, message.id).text(2, message.name).text(3, message.json)
+      return (message.data === undefined ? out : out.bytes(4, message.data)).finish()
     case 'called':
       if (message.json !== undefined) out.text(3, message.json)
       if (message.data !== undefined) out.bytes(4, message.data)
@@ -310,7 +311,13 @@ const decoders: { [T in LogMessage['type']]: (m: MessageReader) => LogMessage } 
   base: (m) => ({ type: 'base', base: readPosition(m), piece: m.int(5), count: m.int(6), bytes: m.bytes(7) }),
   append: (m) => ({ type: 'append', request: decodeRequest(m) }),
   blocks: (m) => ({ type: 'blocks', request: decodeRequest(m) }),
-  call: (m) => ({ type: 'call', id: m.int(1), name: m.text(2), json: m.text(3) }),
+  call: (m) => ({
+    type: 'call',
+    id: m.int(1),
+    name: m.text(2),
+    json: m.text(3),
+    ...(m.has(4) && { data: m.bytes(4) }),
+  }),
   called: (m) => ({
     type: 'called',
     id: m.int(1),

@@ -1,0 +1,66 @@
+/** Takes the records of a log as a member of a consumer group, which divides the partitions and keeps the progress. */
+import { logTopicOf } from '../../base/wire/topic.ts'
+import type { PublicLogGroup } from '../log-group/group.ts'
+import type { DeliveredLogRecord } from '../log-group/record.ts'
+import { FlowBlocked, type Source } from './forwarder.ts'
+import type { Origins } from './origins.ts'
+import type { Content, Parcel } from './parcel.ts'
+
+export type LogSourceRecord = DeliveredLogRecord<Uint8Array>
+
+export interface LogSourceOptions {
+  /** The id of the log. */
+  readonly id: string
+  readonly group: PublicLogGroup<Uint8Array>
+  /** Undefined while a member of the cluster runs a release that cannot name origins. */
+  readonly origins: Origins | undefined
+  contentOf(record: LogSourceRecord): Content
+}
+
+export function openLogSource({ id, group, origins, contentOf }: LogSourceOptions): Source {
+  const consumer = group.forward()
+  const held = new Set<LogSourceRecord>()
+  const records = new WeakMap<Parcel, LogSourceRecord>()
+  const settled = (parcel: Parcel) => {
+    const record = records.get(parcel) as LogSourceRecord
+    held.delete(record)
+    return record
+  }
+  const originsOf = async (taken: readonly LogSourceRecord[]) => {
+    const named = Array.from(
+      Map.groupBy(taken, ({ partition }) => partition),
+      async ([partition, own]) => {
+        const last = own.reduce((most, { offset }) => Math.max(most, offset), 0)
+        return [partition, await origins?.upTo(logTopicOf(id, partition), last)] as const
+      },
+    )
+    return new Map(await Promise.all(named))
+  }
+  return {
+    async take(max) {
+      const taken: LogSourceRecord[] = []
+      let record = (await consumer.next()).value
+      for (; record !== undefined; record = taken.length < max ? consumer.nextReady() : undefined) {
+        taken.push(record)
+        held.add(record)
+      }
+      if (taken.length === 0) throw new FlowBlocked(`the group on log ${group.log} has ended`)
+      const named = await originsOf(taken)
+      return taken.map((record) => {
+        const { partition, offset, seek, redriven } = record
+        // A seek and a redrive ask for a record again, so the destination must not know it.
+        const origin = `${named.get(partition)?.(offset)}.${seek}${redriven === undefined ? '' : '.redriven'}`
+        const parcel = { ...contentOf(record), origin, position: redriven ?? offset }
+        records.set(parcel, record)
+        return parcel
+      })
+    },
+    ack: (parcels) => Promise.all(parcels.map((parcel) => settled(parcel).ack())),
+    reject: (parcel) => settled(parcel).reject(),
+    async close() {
+      consumer.end()
+      for (const record of held) record.returnUnused()
+      await group.drain()
+    },
+  }
+}

@@ -1,0 +1,44 @@
+/** Takes the records of a topic through a named subscription. */
+import { deadLetterHeaders } from '../../base/message/headers.ts'
+import type { Message, TopicName } from '../../base/types.ts'
+import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
+import { codecOf } from '../topic/codec.ts'
+import type { Topics } from '../topic/topics.ts'
+import { FlowBlocked, type Source } from './forwarder.ts'
+import type { Content, Parcel } from './parcel.ts'
+
+export async function openTopicSource(topics: Topics, topic: TopicName, name: string): Promise<Source> {
+  const subscription = topics.own<Uint8Array>(topic, codecOf('bytes')).subscribe({ name, from: 'earliest' })
+  await subscription.ready
+  const batches = subscription.batches()[Symbol.asyncIterator]()
+  const acks = new WeakMap<Parcel, () => Promise<void>>()
+  const ackOf = (parcel: Parcel) => acks.get(parcel)?.()
+  let read: Message<Uint8Array>[] = []
+  return {
+    async take(max) {
+      if (read.length === 0) {
+        const next = await batches.next()
+        if (next.done) throw new FlowBlocked(`the subscription to topic ${topic} has ended`)
+        read = next.value
+      }
+      return read.splice(0, max).map(({ feed, index, value, key, headers, ack }) => {
+        const parcel = { origin: feed, position: index, value, key, headers }
+        acks.set(parcel, ack)
+        return parcel
+      })
+    },
+    ack: (parcels) => Promise.all(new Set(parcels.map(ackOf))),
+    async reject(parcel) {
+      await sendDeadLetter(topics, { to: `${topic}.dead`, group: name }, parcel)
+      await ackOf(parcel)
+    },
+    close: () => subscription.close(),
+  }
+}
+
+/** For a source that has no dead letters of its own. The letter names no origin, so it cannot be redriven. */
+export function sendDeadLetter(topics: Topics, cause: { to: string; group: string }, content: Content): Promise<void> {
+  const about = { [deadLetterHeaders.reason]: 'rejected', [deadLetterHeaders.group]: cause.group }
+  const { value, key, headers } = content
+  return appendDeadLetter(topics, cause.to, { value, key, headers: { ...headers, ...about } })
+}
