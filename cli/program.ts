@@ -14,6 +14,7 @@ import { addFriends } from './command/friends.ts'
 import { group } from './command/group.ts'
 import { addInventory } from './command/inventory.ts'
 import { addInvite } from './command/invite.ts'
+import { link } from './command/link.ts'
 import { log } from './command/log.ts'
 import { namespace } from './command/namespace.ts'
 import { addOpen } from './command/open.ts'
@@ -76,6 +77,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Schemas: [schema],
   Users: [user],
   Namespaces: [namespace, tenant],
+  Links: [link],
   Definitions: [addApply, addExport],
   Development: [addDev, addReset, addChaos],
   Tools: [addDemo, addBench, addSim, addCompletion],

@@ -46,6 +46,7 @@ const layers: string[][] = [
   ['log-sharing', 'transaction'],
   ['queue', 'mesh'],
   ['routing', 'log-group', 'commit'],
+  ['forward'],
   ['log-binding'],
   ['log-api'],
   ['subject', 'schema'],

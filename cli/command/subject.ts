@@ -60,16 +60,18 @@ export const subject: Noun = {
           .action(unsubscribe),
     },
     bind: {
-      description: 'Bind a queue to a filter. The queue receives the matching messages that are published afterwards.',
+      description:
+        'Bind a queue or a log to a filter. It receives the matching messages that are published afterwards.',
       mayCreateData: true,
       define: (command) => defineBinding(command, 'bind'),
     },
     unbind: {
-      description: 'Remove the binding of a queue to a filter. Give the same selector as when you created the binding.',
+      description:
+        'Remove the binding of a queue or a log to a filter. Give the same selector as when you created the binding.',
       define: (command) => defineBinding(command, 'unbind'),
     },
     bindings: {
-      description: 'List the bindings of queues to filters.',
+      description: 'List the bindings of queues and logs to filters.',
       define: (command) => command.action(bindings),
     },
   },
@@ -78,7 +80,8 @@ export const subject: Noun = {
 function defineBinding(command: Command, change: 'bind' | 'unbind'): Command {
   return command
     .argument('<filter>', filter)
-    .argument('<queue>', 'the queue that receives the messages')
+    .argument('[queue]', 'the queue that receives the messages')
+    .option('--log <name>', 'append the messages to this log instead, with their subjects as keys')
     .addOption(whereOption('store only the matching messages'))
     .action((bound, queue, options) => changeBinding(change, bound, queue, options))
 }

@@ -45,14 +45,18 @@ export async function unsubscribe(name: string, options: PlaceOptions & { yes?: 
 export async function changeBinding(
   change: 'bind' | 'unbind',
   filter: string,
-  queue: string,
-  options: PlaceOptions & { where?: string },
+  queue: string | undefined,
+  options: PlaceOptions & { where?: string; log?: string },
 ): Promise<void> {
-  const { where } = options
-  await withPeer(options, ({ peer }) => peer.subjects()[change](queue, argumentOf(filter), { where }))
+  const { where, log } = options
+  if ((queue === undefined) === (log === undefined))
+    throw new GrapevineError('InvalidOption', 'give either a queue or --log', { option: 'log' })
+  const name = queue ?? (log as string)
+  const method = queue === undefined ? (`${change}Log` as const) : change
+  await withPeer(options, ({ peer }) => peer.subjects()[method](name, argumentOf(filter), { where }))
   await report(
     options,
-    { queue, filter, where },
-    `${queue} ${change === 'bind' ? 'receives' : 'no longer receives'} ${filter}`,
+    { queue, log, filter, where },
+    `${name} ${change === 'bind' ? 'receives' : 'no longer receives'} ${filter}`,
   )
 }

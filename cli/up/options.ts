@@ -16,6 +16,9 @@ export interface UpOptions extends PlaceOptions {
   zone?: string
   role?: PeerOptions['role']
   announce?: string[]
+  link?: string[]
+  linkListen?: string[]
+  linkAnnounce?: string[]
   carry?: string[]
   keep?: number
   production?: boolean
@@ -50,6 +53,7 @@ export interface UpOptions extends PlaceOptions {
 export function addUpOptions(command: Command): Command {
   addFirstOptions(command.optionsGroup('Getting started:'))
   addClusterOptions(command.optionsGroup('Cluster:'))
+  addLinkOptions(command.optionsGroup('Links to other clusters:'))
   addStorageOptions(command.optionsGroup('Storage and limits:'))
   addAccessOptions(command.optionsGroup('Logins and TLS:'))
   addProtocolOptions(command.optionsGroup('Protocols:'))
@@ -123,6 +127,25 @@ function addClusterOptions(command: Command): void {
       ).conflicts('ephemeral'),
     )
     .option('--no-production', 'let peers use and change queues, bindings and users without a majority again')
+}
+
+function addLinkOptions(command: Command): void {
+  command
+    .option(
+      '--link <invite>',
+      'make this cluster a site of the hub that `link invite` printed this for (repeatable)',
+      each,
+    )
+    .option(
+      '--link-listen <multiaddr>',
+      'as a peer of a hub, accept the links of sites on this address, such as /ip4/0.0.0.0/tcp/4003 (repeatable)',
+      each,
+    )
+    .option(
+      '--link-announce <multiaddr>',
+      'the public address at which sites reach --link-listen, such as a forwarded port or a reverse proxy (repeatable)',
+      each,
+    )
 }
 
 function addStorageOptions(command: Command): void {

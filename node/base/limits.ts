@@ -13,6 +13,7 @@ import { groupLimits } from './limits/group.ts'
 import { hostLimits } from './limits/host.ts'
 import { jmsLimits } from './limits/jms.ts'
 import { kafkaLimits } from './limits/kafka.ts'
+import { linkLimits } from './limits/link.ts'
 import { logLimits } from './limits/log.ts'
 import { membersLimits } from './limits/members.ts'
 import { mqttLimits } from './limits/mqtt.ts'
@@ -47,6 +48,7 @@ export const limits = {
   ...membersLimits,
   ...secretLimits,
   ...logLimits,
+  ...linkLimits,
   ...coordinatorLimits,
   ...gatewayLimits,
   ...kafkaLimits,

@@ -169,7 +169,7 @@ export type NetworkParts = Pick<Libp2pOptions, 'transports' | 'connectionEncrypt
 /** What a peer needs to reach peers behind routers and proxies. */
 export interface WideArea {
   relayLibrary(): Promise<typeof import('@libp2p/circuit-relay-v2')>
-  webSockets?(): Promise<(components: WebSocketsComponents) => Transport>
+  webSockets?(): Promise<(components: WebSocketsComponents, connectionsMax?: number) => Transport>
   /** Resolves if the address accepts a connection. Closes the connection without sending anything. */
   probe(address: Multiaddr, signal: AbortSignal): Promise<void>
 }
@@ -216,7 +216,7 @@ export interface Ports<C extends Timers = Clock> {
    * Returns the transports, the encryption and the logger for libp2p. `prologue` is derived from the cluster secret,
    * and a handshake succeeds only if both sides use the same value.
    */
-  network(prologue: Uint8Array): NetworkParts
+  network(prologue: Uint8Array, connectionsMax?: number): NetworkParts
   /** Without this port, the peer neither uses nor offers relays. */
   wideArea?: WideArea
   log: Record<'info' | 'warn', (fields: object, message: string) => void>

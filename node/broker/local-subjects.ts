@@ -4,13 +4,14 @@ import { checkWhere } from '../base/message/where.ts'
 import type {
   PeerId,
   SubjectBinding,
+  SubjectLogBinding,
   SubjectPublishOptions,
   SubjectSubscriber,
   SubjectValue,
   TopicName,
 } from '../base/types.ts'
 import { invalidArgument } from '../base/validate.ts'
-import { nameOf } from '../base/wire/namespace.ts'
+import { nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import { withoutDeliveryHeaders } from '../messaging/subject/message.ts'
 import type { SubjectBackend, SubscribeRequest } from '../messaging/subject/public-subjects.ts'
 import type { OpenSubscription, SubscriptionEvents } from '../messaging/subject/public-subscription.ts'
@@ -116,6 +117,19 @@ export class LocalSubjects implements SubjectBackend {
     // Several users can have the same binding.
     return [...new Map(all.map((binding) => [JSON.stringify(binding), binding])).values()].sort((a, b) =>
       `${a.queue} ${a.filter}` < `${b.queue} ${b.filter}` ? -1 : 1,
+    )
+  }
+
+  changeLog(change: 'bind' | 'unbind', binding: SubjectLogBinding): Promise<void> {
+    const log = this.#scope.subjects.storedNameOf(binding.log)
+    return this.#parts.forwarding().subjectLogs.change(change, { ...binding, log })
+  }
+
+  async logBindings(): Promise<SubjectLogBinding[]> {
+    await this.#parts.view.refresh()
+    const all = this.#parts.forwarding().subjectLogs.list()
+    return all.flatMap((each) =>
+      namespaceOf(each.log) === this.#scope.namespace ? { ...each, log: nameOf(each.log) } : [],
     )
   }
 

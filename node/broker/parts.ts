@@ -19,7 +19,9 @@ import type { Topics } from '../messaging/topic/topics.ts'
 import type { Connections } from './connections.ts'
 import type { ConsumerRanks } from './consumer-ranks.ts'
 import type { Endpoints } from './endpoints.ts'
+import type { SubjectLogs } from './forward/subject-logs.ts'
 import type { Inventory } from './inventory.ts'
+import type { Links } from './link/links.ts'
 import type { Parameters } from './parameters.ts'
 import type { Pressure } from './pressure.ts'
 import type { MeshSchemas } from './schemas.ts'
@@ -59,4 +61,6 @@ export interface BrokerParts {
   readonly unmet: UnmetOptions
   hasNamespace(name: string): Promise<boolean>
   latestOutageAt(): number
+  /** A function, because these modules are built on the broker. */
+  forwarding(): { readonly subjectLogs: SubjectLogs; readonly links: Links }
 }

@@ -1,5 +1,5 @@
-/** Implements `peer.users`, `peer.namespaces`, `peer.tenants` and `peer.secret` over the local API. */
-import type { ClusterSecret, Namespaces, Tenants, Users } from '../base/types.ts'
+/** Implements `peer.users`, `peer.namespaces`, `peer.tenants`, `peer.secret` and `peer.links` over the local API. */
+import type { ClusterSecret, MeshLinks, Namespaces, Tenants, Users } from '../base/types.ts'
 import { checkNamespace, checkObject } from '../base/validate.ts'
 import type { RemoteOwner } from './owner.ts'
 
@@ -51,6 +51,18 @@ export function remoteSecret(owner: RemoteOwner): ClusterSecret {
     status: () => owner.ask('GET /v1/secret'),
     rotate: async (options) => owner.ask('POST /v1/secret/rotate', checked(options)),
     invite: async (options) => owner.ask('POST /v1/secret/invite', checked(options)),
+  }
+}
+
+export function remoteLinks(owner: RemoteOwner): MeshLinks {
+  return {
+    list: () => owner.ask('GET /v1/links'),
+    configure: async (name, settings) =>
+      void (await owner.ask('POST /v1/links/configure', { ...checked(settings), name })),
+    invite: async (name, options) => owner.ask('POST /v1/links/invite', { ...checked(options), name }),
+    join: async (invite) => (await owner.ask('POST /v1/links/join', { invite })).name,
+    accept: async (name, flows) => void (await owner.ask('POST /v1/links/accept', { ...checked(flows), name })),
+    delete: async (name) => void (await owner.ask('POST /v1/links/delete', { name })),
   }
 }
 

@@ -65,7 +65,7 @@ import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { patternIn } from '../messaging/topic/pattern.ts'
 import { checkTransactionalId, PublicProducer } from '../messaging/transaction/producer.ts'
-import { remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
+import { remoteLinks, remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
 import { type ApiAccess, endpointOf } from './endpoint.ts'
 import { remoteEvents } from './events.ts'
@@ -146,6 +146,7 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   readonly namespaces: Namespaces = remoteNamespaces(this)
   readonly tenants: Tenants = remoteTenants(this)
   readonly secret: Peer['secret'] = remoteSecret(this)
+  readonly links: Peer['links'] = remoteLinks(this)
   readonly producerParts = remoteProducerParts(this)
 
   constructor(link: Link, id: PeerId) {

@@ -35,6 +35,13 @@ export function remoteSubjects(owner: RemoteOwner, namespace: string): SubjectBa
       (await owner.askOpen('POST /v1/subject/delete-subscriber', { namespace, name })).deleted,
     change: async (change, binding) =>
       void (await owner.askOpen(`POST /v1/subject/${change}`, { ...binding, namespace })),
+    logBindings: async () =>
+      (await owner.askOpen('GET /v1/subject/log-bindings', { namespace })).map((each) => ({
+        ...each,
+        where: each.where,
+      })),
+    changeLog: async (change, binding) =>
+      void (await owner.askOpen(`POST /v1/subject/${change}-log`, { ...binding, namespace })),
   }
 }
 

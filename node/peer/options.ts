@@ -6,6 +6,7 @@ import type { TopicName } from '../base/types.ts'
 import { checkOptions, invalidOption } from '../base/validate.ts'
 import { isOpaque, shown } from '../base/wire/given.ts'
 import { parseTopic } from '../base/wire/topic.ts'
+import { decodeLinkInvite } from '../broker/link/entries.ts'
 import { decodeInvite, type Invite } from '../cluster/invite.ts'
 import { type Credentials, credentialsOf } from '../cluster/secret/credentials.ts'
 import { addressOf, isLoopback, machineOf, withoutPeerId } from '../network/host/address.ts'
@@ -40,6 +41,12 @@ export interface PeerOptions {
    * With this option, groups, queues and durable subscriptions wait up to 10 seconds for the first connection.
    */
   join?: string[]
+  /** The multiaddrs on which this peer, as part of a hub, accepts the links of sites. Default: none. */
+  linkListen?: string[]
+  /** The public multiaddrs at which sites reach `linkListen`. Sites are told only these. Default: none. */
+  linkAnnounce?: string[]
+  /** Invites from `links.invite()`, which make this cluster a site of their hubs. Default: none. */
+  link?: string[]
   /**
    * The interval between disk syncs, in ms. Default: 0, which syncs every write before it counts as stored. With a
    * higher value, a power cut loses this peer's records since the last sync, even if they were confirmed. A crash of
@@ -195,6 +202,9 @@ const shape = z.strictObject({
   listen: list('multiaddrs'),
   announce: list('multiaddrs'),
   join: list('multiaddrs, invites or dns:NAME'),
+  linkListen: list('multiaddrs'),
+  linkAnnounce: list('multiaddrs'),
+  link: list('invites'),
   mesh: z.string().min(1).optional().describe('takes a secret of at least one character'),
   changeMesh: flag(false),
   open: flag(false),
@@ -238,14 +248,15 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   if (rest.temporary && rest.role !== 'guest') throw invalidOption('temporary', "needs `role: 'guest'`")
   const retention = checkOptions(retentionShape, rest.retention, { parent: 'retention', hidesValues: true })
   const listen = rest.listen.length > 0 || options.listen ? rest.listen : ['/ip4/127.0.0.1/tcp/0']
-  for (const address of listen) checkAddress('listen', address)
-  for (const address of rest.announce) checkAnnounced(address)
-  const secure = listen.find((address) => /\/(wss|tls)(\/|$)/.test(address))
-  if (secure !== undefined)
-    throw invalidOption(
-      'listen',
-      `has ${JSON.stringify(secure)}, but a peer does not serve TLS: listen on /ws behind a proxy, and announce the proxy's address`,
-    )
+  for (const address of listen) checkListened('listen', address)
+  for (const address of rest.linkListen) checkListened('linkListen', address)
+  for (const option of ['announce', 'linkAnnounce'] as const)
+    for (const address of rest[option]) checkAnnounced(option, address)
+  if (rest.linkAnnounce.length > 0 && rest.linkListen.length === 0)
+    throw invalidOption('linkAnnounce', 'needs `linkListen`')
+  for (const invite of rest.link) decodeLinkInvite(invite)
+  if (rest.link.length > 0 && rest.data === null && rest.join.length === 0)
+    throw invalidOption('link', 'needs a data directory, which keeps the key of the site and its unsent messages')
 
   const joined = openJoins(rest.join, mesh)
   const exposed = listen.find((address) => !isLoopback(address))
@@ -316,15 +327,24 @@ function checkAddress(option: string, text: string): void {
   )
 }
 
+function checkListened(option: string, text: string): void {
+  checkAddress(option, text)
+  if (!/\/(wss|tls)(\/|$)/.test(text)) return
+  throw invalidOption(
+    option,
+    `has ${JSON.stringify(text)}, but a peer does not serve TLS: listen on /ws behind a proxy, and announce the proxy's address`,
+  )
+}
+
 const announceable =
   /^\/(dnsaddr\/[^/]+|(ip[46]|dns[46]?)\/[^/]+\/tcp\/[1-9]\d*((\/tls(\/sni\/[^/]+)?)?(\/http-path\/[^/]+)?\/wss?(\/http-path\/[^/]+)?)?)$/
 
-function checkAnnounced(text: string): void {
-  checkAddress('announce', text)
+function checkAnnounced(option: string, text: string): void {
+  checkAddress(option, text)
   const address = withoutPeerId(String(addressOf(text)))
   if (announceable.test(address) && !['/ip4/0.0.0.0', '/ip6/::'].includes(machineOf(address))) return
   throw invalidOption(
-    'announce',
+    option,
     `has ${JSON.stringify(text)}, which other peers cannot dial: name a host and a TCP port, as in /dns4/example.org/tcp/4001 or /dns4/example.org/tcp/443/tls/ws`,
   )
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Readable } from 'node:stream'
-import { singleFlight } from '../base/async.ts'
+import { singleFlight, waitAtMost } from '../base/async.ts'
 import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
@@ -27,6 +27,7 @@ import type {
   LogOptions,
   LogSummary,
   Member,
+  MeshLinks,
   MeshPeer,
   Namespace,
   Namespaces,
@@ -195,6 +196,10 @@ class RunningPeer implements Peer {
 
   get secret(): ClusterSecret {
     return this.#running.secret
+  }
+
+  get links(): MeshLinks {
+    return this.#running.links
   }
 
   get namespaces(): Namespaces {
@@ -476,6 +481,8 @@ class RunningPeer implements Peer {
     const late = Promise.withResolvers<void>()
     const timer = this.#assembly.ports.clock.after(timeoutMs, late.resolve)
     if (heldSends.pending !== undefined) await Promise.race([heldSends.pending, late.promise])
+    const forwarding = Promise.all([this.#running.links.close(), this.#running.subjectLogs.close()])
+    await waitAtMost(this.#assembly.ports.clock, Math.min(timeoutMs, limits.forwardSlowMs), forwarding)
     heldSends.release()
     patternGroups.end()
     presence.announceLeaving({ isForGood: false })

@@ -382,6 +382,15 @@ export class SimulatedPeer implements Peer {
     invite: (options) => this.#ask((peer) => peer.secret.invite(options)),
   }
 
+  readonly links: Peer['links'] = {
+    list: () => this.#ask((peer) => peer.links.list()),
+    configure: (...given) => this.#ask((peer) => peer.links.configure(...given)),
+    invite: (...given) => this.#ask((peer) => peer.links.invite(...given)),
+    join: (invite) => this.#ask((peer) => peer.links.join(invite)),
+    accept: (...given) => this.#ask((peer) => peer.links.accept(...given)),
+    delete: (name) => this.#ask((peer) => peer.links.delete(name)),
+  }
+
   readonly tenants: Peer['tenants'] = {
     list: () => this.#ask((peer) => peer.tenants.list()),
     get: (name) => this.#ask((peer) => peer.tenants.get(name)),

@@ -100,6 +100,9 @@ export function subjectsProxy<T>(ask: CallInside, within: <R>(act: () => R) => R
     bind: (...given) => ask(() => inside.bind(...given)),
     unbind: (...given) => ask(() => inside.unbind(...given)),
     bindings: () => ask(() => inside.bindings()),
+    bindLog: (...given) => ask(() => inside.bindLog(...given)),
+    unbindLog: (...given) => ask(() => inside.unbindLog(...given)),
+    logBindings: () => ask(() => inside.logBindings()),
   }
 }
 

@@ -13,6 +13,10 @@ export interface SimulatedPeerOptions
   > {
   /** The peer's name. Default: `p0`, `p1`, … */
   name?: string
+  /** The name of the peer's cluster. Peers with different names meet only through links. Default: one cluster. */
+  cluster?: string
+  /** If true, the peer accepts links, as with the option `linkListen`. */
+  isHub?: boolean
   /** If true, the peer keeps its data only in memory, so a crash loses all of it. */
   ephemeral?: boolean
   /** The offset of the peer's clock in ms, and its drift in ms per second. Both default to 0. */

@@ -20,6 +20,7 @@ export class SimulatedWorld<N extends number = number> {
   /** The side of the network partition that each peer is on, by peer name. */
   #sides = new Map<string, number>()
   readonly #cuts = new Set<string>()
+  readonly #clusters = new Map<string, string | undefined>()
   readonly #links = new Map<string, Partial<LinkQuality>>()
 
   constructor(world: World, hooks: StoryHooks) {
@@ -50,13 +51,16 @@ export class SimulatedWorld<N extends number = number> {
     return peer
   }
 
-  /** Starts another peer, which joins the cluster through up to three running peers. */
-  async addPeer(options: SimulatedPeerOptions = {}): Promise<SimulatedPeer> {
-    const join = this.#world.peers.filter(({ running }) => running).slice(-3)
+  /** Starts another peer, which joins its cluster through up to three running peers. */
+  async addPeer({ cluster, ...options }: SimulatedPeerOptions = {}): Promise<SimulatedPeer> {
+    const join = this.#world.peers
+      .filter(({ name, running }) => running && this.#clusters.get(name) === cluster)
+      .slice(-3)
     // With the usual watermark, the bytes that `fillDisk` leaves could not be used.
     const host = this.#world.addPeer({ minFreeBytes: 1, ...options, isNamed: true, join })
     const peer = new SimulatedPeer(host, this.#hooks)
     this.#all.push(peer)
+    this.#clusters.set(peer.name, cluster)
     await peer.restart()
     return peer
   }
@@ -107,13 +111,16 @@ export class SimulatedWorld<N extends number = number> {
   }
 
   /**
-   * Resolves when every running peer is connected to three peers, or to all other running peers if there are fewer.
+   * Resolves when every running peer is connected to three peers, or to all other running peers of its cluster.
    * Rejects after `withinMs` (default 60,000).
    */
   async connected({ withinMs = 60_000 } = {}): Promise<void> {
-    const enough = Math.min(friendsWanted, this.#running().length - 1)
+    const enoughIn = ({ length }: readonly SimulatedPeer[]) => Math.min(friendsWanted, length - 1)
+    const clusters = [...Map.groupBy(this.#running(), ({ name }) => this.#clusters.get(name)).values()]
+    const enough = enoughIn(clusters[0] ?? [])
     const condition = async () => {
-      for (const peer of this.#running()) if ((await peer.friends()).length < enough) return false
+      for (const peers of clusters)
+        for (const peer of peers) if (peer.running && (await peer.friends()).length < enoughIn(peers)) return false
       return true
     }
     await this.until(condition, { withinMs, what: `every peer has ${enough} friends` })
@@ -139,8 +146,10 @@ export class SimulatedWorld<N extends number = number> {
     for (const peer of this.#running()) {
       for (const { name, held, records } of await peer.topics()) {
         if (held !== 'carry') continue
-        const topic = topics.get(name) ?? { who: [], counts: new Set() }
-        topics.set(name, topic)
+        const cluster = this.#clusters.get(peer.name)
+        const id = cluster === undefined ? name : `${name} in ${cluster}`
+        const topic = topics.get(id) ?? { who: [], counts: new Set() }
+        topics.set(id, topic)
         topic.who.push(`${peer.name} has ${records}`)
         topic.counts.add(records)
       }

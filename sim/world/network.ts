@@ -35,7 +35,7 @@ export interface NetworkOptions {
   resetAfterMs?: number
 }
 
-/** A simulated process, from its start to its end. It listens at the address `/memory/NAME`. */
+/** A simulated process, from its start to its end. It listens at `/memory/NAME`, and for links at `/memory/NAME:links`. */
 export type SimHost = Actor
 
 interface Listening {
@@ -109,7 +109,7 @@ export class SimNetwork {
   /** Ends a host's connections. `killed` resets them. After `power`, the other side is not notified. */
   crash(host: SimHost, how: 'killed' | 'power'): void {
     host.dead = true
-    this.#listening.delete(host.name)
+    for (const [name, { host: its }] of this.#listening) if (its.name === host.name) this.#listening.delete(name)
     for (const end of [...this.#ends]) {
       if (end.from !== host.name) continue
       this.#ends.delete(end)
@@ -192,8 +192,9 @@ export class SimNetwork {
         else reject(new Error(`connection refused by ${name}`))
       }
       const call = (pauseMs: number): VirtualTimer => {
-        if (!this.behindRouters.has(name) && !this.isCut(host.name, name) && !this.isCut(name, host.name))
-          return this.time.set(end, this.delay(host.name, name) + this.delay(name, host.name))
+        const to = name.replace(/:links$/, '')
+        if (!this.behindRouters.has(to) && !this.isCut(host.name, to) && !this.isCut(to, host.name))
+          return this.time.set(end, this.delay(host.name, to) + this.delay(to, host.name))
         return this.time.set(() => {
           timer = call(2 * pauseMs)
         }, pauseMs)
@@ -208,6 +209,7 @@ export class SimNetwork {
     const emitter = new TypedEventEmitter<ListenerEvents>()
     const controller = new AbortController()
     let address: Multiaddr | undefined
+    const name = () => (address && nameOf(address)?.endsWith(':links') ? `${host.name}:links` : host.name)
     return Object.assign(emitter, {
       listen: async (at: Multiaddr) => {
         address = at
@@ -217,13 +219,13 @@ export class SimNetwork {
             connection.abort(error)
           })
         }
-        this.#listening.set(host.name, { host, accept })
+        this.#listening.set(name(), { host, accept })
         queueMicrotask(() => emitter.safeDispatchEvent('listening'))
       },
       getAddrs: () => (address === undefined ? [] : [address]),
       updateAnnounceAddrs: () => undefined,
       close: async () => {
-        if (this.#listening.get(host.name)?.host === host) this.#listening.delete(host.name)
+        if (this.#listening.get(name())?.host === host) this.#listening.delete(name())
         controller.abort()
         queueMicrotask(() => emitter.safeDispatchEvent('close'))
       },

@@ -20,6 +20,8 @@ export interface SimPeerOptions extends Omit<PeerOptions, 'data' | 'listen' | 'j
   name?: string
   /** If true, other peers learn the name. */
   isNamed?: boolean
+  /** If true, the peer accepts the links of other meshes. */
+  isHub?: boolean
   ephemeral?: boolean
   /** The peers whose addresses this peer is given at startup. */
   join?: readonly { address: string }[]
@@ -150,6 +152,7 @@ export class SimPeer {
     const {
       name: _,
       isNamed,
+      isHub,
       ephemeral = false,
       join = [],
       skewMs: __,
@@ -163,6 +166,7 @@ export class SimPeer {
         ...(isNamed && { name: this.name }),
         data: ephemeral ? null : this.name,
         listen: [this.address],
+        ...(isHub && { linkListen: [`${this.address}:links`] }),
         join: join.map((other) => other.address),
         discover: false,
       }),

@@ -17,9 +17,9 @@ export const logLimits = {
   logBindingPeers: 3,
   /** The records that one peer is sending for one binding at the same time. */
   logBindingInFlightMax: 1_000,
-  /** How long a binding waits for a peer or for the confirmation of a message, before it sends the record again. */
+  /** How long a binding waits for a silent peer, before another peer sends that peer's records. */
   logBindingLeaseMs: 10_000,
-  /** The pause before a binding retries after a failure, and between the checks of which peers forward a binding. */
+  /** The pause between the checks of which peers forward a binding. */
   logBindingRetryMs: 1_000,
   /**
    * An application's records that are waiting to be appended to one partition. At the limit, `append` fails with

@@ -110,9 +110,18 @@ export const recipientHeader = 'grapevine-for'
 /** The user who has sent a message through SQS. */
 export const senderHeader = 'grapevine-sqs-sender'
 
+export const linkHeaders = {
+  /** The meshes that a message has left, after a hash of the queue, topic, log or subject that it travels in. */
+  via: 'grapevine-via',
+  /** On a message of a subject: the ids of the bound logs that a link has already stored it in. */
+  storedIn: 'grapevine-stored-in',
+} as const
+
 /** These headers say where a message has been, and the peer acts on them with its own rights. */
 const provenanceHeaders: ReadonlySet<string> = new Set([
-  ...[deadLetterHeaders, routingHeaders, scheduleHeaders, subjectHeaders].flatMap((each) => Object.values(each)),
+  ...[deadLetterHeaders, routingHeaders, scheduleHeaders, subjectHeaders, linkHeaders].flatMap((each) =>
+    Object.values(each),
+  ),
   ...[deathsHeader, movedHeader, copyHeader, recipientHeader, senderHeader],
 ])
 const isProvenance = (name: string): boolean => provenanceHeaders.has(name) || name.startsWith(earlierPrefix)

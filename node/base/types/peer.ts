@@ -6,6 +6,7 @@ import type { CodecName, PeerId, TopicName } from './common.ts'
 import type { Exchange, ExchangeOptions, ExchangeSummary } from './exchange.ts'
 import type { GroupSummary } from './group.ts'
 import type { ClusterInventory, InventoryOptions } from './inventory.ts'
+import type { MeshLinks } from './link.ts'
 import type { Log, LogOptions, LogSummary } from './log.ts'
 import type { Namespaces } from './namespace.ts'
 import type { Queue, QueueOptions, QueueSummary } from './queue.ts'
@@ -254,6 +255,8 @@ export interface Peer extends AsyncDisposable {
   readonly tenants: Tenants
   /** Rotates the cluster secret, and issues invites that expire. */
   readonly secret: ClusterSecret
+  /** The links to other clusters. */
+  readonly links: MeshLinks
   /** Manages the users that clients log in as, and the permissions of those users. */
   readonly users: Users
   /** Lists everything that is under-replicated, which means that it has too few running replicas or voters. */

@@ -77,6 +77,13 @@ export interface SubjectBinding {
   where: string | undefined
 }
 
+/** A binding that appends the messages of matching subjects to a log. */
+export interface SubjectLogBinding {
+  log: string
+  filter: string
+  where: string | undefined
+}
+
 /**
  * Subjects are names such as `home/kitchen/temperature`, which need no declaration and cost nothing. In a filter, `+`
  * stands for one level, and a final `#` for all remaining levels. The methods fail with `InvalidTopic` if a subject or
@@ -103,4 +110,12 @@ export interface Subjects<T> {
   /** Removes the binding with exactly this filter and selector, if there is one. */
   unbind(queue: string, filter: string, options?: { where?: string }): Promise<void>
   bindings(): Promise<SubjectBinding[]>
+  /**
+   * Appends the matching messages to a log from now on, once each and with the subject as the key. Creates the log if
+   * necessary. Rejects with `NoMajority`.
+   */
+  bindLog(log: string, filter: string, options?: { where?: string }): Promise<void>
+  /** Removes the binding with exactly this filter and selector. The messages that still wait for it are dropped. */
+  unbindLog(log: string, filter: string, options?: { where?: string }): Promise<void>
+  logBindings(): Promise<SubjectLogBinding[]>
 }

@@ -5,6 +5,7 @@ import type { Api } from './api/api.ts'
 import type { ApiBroker } from './broker.ts'
 import { accessHandlers } from './handlers/access.ts'
 import { exchangeHandlers } from './handlers/exchange.ts'
+import { linkHandlers } from './handlers/link.ts'
 import { logHandlers } from './handlers/log.ts'
 import { monitorHandlers } from './handlers/monitor.ts'
 import { pageHandlers } from './handlers/page.ts'
@@ -25,6 +26,7 @@ export function handlersOf(broker: ApiBroker, logins: ApiLogins, history: Histor
     ...pageHandlers(peer, logins, history),
     ...monitorHandlers(peer),
     ...accessHandlers(peer),
+    ...linkHandlers(peer),
     ...schemaHandlers(peer),
     ...topicHandlers(broker),
     ...queueHandlers(broker, served),

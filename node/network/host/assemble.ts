@@ -51,8 +51,10 @@ interface Internals {
   _updatePeerStoreAddresses?: { stop?(): void }
 }
 
+type Stoppable = Pick<Libp2p, 'stop'> & { services: { parts: Pick<Parts, 'addressManager'> } }
+
 /** Stops libp2p, and cancels a libp2p timer that would keep the process alive for another second. */
-export async function stopLibp2p(libp2p: HostLibp2p): Promise<void> {
+export async function stopLibp2p(libp2p: Stoppable): Promise<void> {
   try {
     await libp2p.stop()
   } finally {
@@ -61,7 +63,7 @@ export async function stopLibp2p(libp2p: HostLibp2p): Promise<void> {
   }
 }
 
-export async function stopAfterFailure(libp2p: HostLibp2p): Promise<void> {
+export async function stopAfterFailure(libp2p: Stoppable): Promise<void> {
   try {
     await stopLibp2p(libp2p)
   } catch {

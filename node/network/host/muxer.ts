@@ -51,11 +51,15 @@ interface Internals extends FrameSender {
 const established = 3
 
 /** With a `clock`, the small frames of a busy connection are joined. */
-export function tunedYamux(clock?: Clock): Yamux {
+export function tunedYamux(
+  clock?: Clock,
+  { streamsMax = limits.streamsPerConnectionMax as number, enableKeepAlive = true } = {},
+): Yamux {
   const make: (...components: unknown[]) => ReturnType<Yamux> = yamux({
-    maxInboundStreams: limits.streamsPerConnectionMax,
-    maxOutboundStreams: limits.streamsPerConnectionMax,
-    maxEarlyStreams: limits.streamsPerConnectionMax,
+    maxInboundStreams: streamsMax,
+    maxOutboundStreams: streamsMax,
+    maxEarlyStreams: streamsMax,
+    enableKeepAlive,
     streamOptions: {
       maxStreamWindowSize: limits.windowBytesMax,
       // A paused reader buffers at most one window. A peer that sends more is violating flow control.

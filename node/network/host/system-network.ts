@@ -18,7 +18,7 @@ const dialOptions: object = { autoSelectFamilyAttemptTimeout: 1_000 }
  * Returns the TCP transport and the ciphers. The Noise `prologue` is derived from the cluster secret. Two peers use the
  * first cipher in the list that both support.
  */
-export function systemNetwork(prologue: Uint8Array): NetworkParts {
+export function systemNetwork(prologue: Uint8Array, connectionsMax = limits.connectionsMax * 2): NetworkParts {
   const aes = fastAes(stopwatch)
   return {
     transports: [
@@ -26,7 +26,7 @@ export function systemNetwork(prologue: Uint8Array): NetworkParts {
         // `node/network/friends` detects dead peers, so this timeout is long enough to leave quiet sockets open.
         inboundSocketInactivityTimeout: limits.socketIdleMs,
         outboundSocketInactivityTimeout: limits.socketIdleMs,
-        maxConnections: limits.connectionsMax * 2,
+        maxConnections: connectionsMax,
         listenOpts: listenOptions,
         dialOpts: dialOptions,
       }),

@@ -21,9 +21,10 @@ import { Membership } from '../mesh/membership.ts'
 import { Mesh } from '../mesh/mesh.ts'
 import { describeRecord } from '../mesh/record-info.ts'
 import { findPeer } from '../mesh/removal.ts'
-import type { Assembly, MessagingModules, Modules, NetworkModules } from './assembly.ts'
+import { type Assembly, type MessagingModules, type Modules, modulesOf, type NetworkModules } from './assembly.ts'
 import { describeProcess } from './describe-process.ts'
 import { watchDisk } from './disk-needs.ts'
+import { assembleForwarding } from './forwarding.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
 import { noteFacts } from './registry-entries.ts'
@@ -134,7 +135,8 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   })
   onClose(() => pressure.close())
   const administration = { pressure, parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
-  const parts = { ...modules, ...administration, clock, random, endpoints, events, latestOutageAt }
+  const forwarding = () => modulesOf(assembly)
+  const parts = { ...modules, ...administration, clock, random, endpoints, events, latestOutageAt, forwarding }
   const scheduler = new Scheduler({
     parts,
     registry: entries,
@@ -145,6 +147,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   const [broker, application] = [new Broker({ ...parts, namespaces }), new Application(parts, scheduler)]
   return {
     ...modules,
+    ...assembleForwarding(assembly, { ...parts, namespaces }, broker),
     mesh,
     membership,
     broker,
@@ -198,6 +201,8 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   membership.catchUp.resume()
   const forgetting = ports.clock.after(earlyEventsMs, () => events.stream.forget())
   onClose(() => forgetting.cancel())
+  modules.subjectLogs.start()
+  await modules.links.start()
 }
 
 async function discover(assembly: Assembly, { host, friends, gate }: Modules): Promise<void> {

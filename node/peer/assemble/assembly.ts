@@ -7,6 +7,8 @@ import type { ClusterSecret, MeshPeer, Namespaces, Peer, Tenants } from '../../b
 import type { SigningKey } from '../../base/wire/key.ts'
 import type { Application } from '../../broker/application.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { SubjectLogs } from '../../broker/forward/subject-logs.ts'
+import type { Links } from '../../broker/link/links.ts'
 import type { Scheduler } from '../../broker/schedules.ts'
 import type { MeshSchemas } from '../../broker/schemas.ts'
 import type { UnmetOptions } from '../../broker/unmet-options.ts'
@@ -132,6 +134,8 @@ export interface Modules extends NetworkModules, MessagingModules {
   namespaces: Namespaces
   tenants: Tenants
   secret: ClusterSecret
+  subjectLogs: SubjectLogs
+  links: Links
 }
 
 export function modulesOf({ modules }: Assembly): Modules {

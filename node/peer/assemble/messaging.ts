@@ -208,11 +208,12 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
       appendDeadLetter(topics, to, letter).then(() => queues.rules.catalog.addKind(to, 'dead-letters')),
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
     routing,
+    intake: queues.rules.intake,
     registryFetched,
     awaited: () => exchange.awaited(),
   })
   onClose(() => logs.close())
-  onClose(() => logs.bindings.close())
+  onClose(() => void logs.bindings.close().catch(clock.tasks.reporting('end the bindings of logs')))
   const unmet = new UnmetOptions(events, options.strict)
   const schemas: MeshSchemas = new MeshSchemas({
     logs,

@@ -4,6 +4,8 @@ import { operatingErrors } from '../../base/tasks.ts'
 import { version } from '../../base/version.ts'
 import { signingKeyOf } from '../../base/wire/key.ts'
 import { endpointKind } from '../../broker/endpoints.ts'
+import { subjectLogKind } from '../../broker/forward/subject-logs.ts'
+import { linkKinds } from '../../broker/link/entries.ts'
 import { namespaceKind } from '../../broker/namespaces.ts'
 import { parameterKind } from '../../broker/parameters.ts'
 import { quotaKind } from '../../broker/quotas.ts'
@@ -163,6 +165,8 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       endpointKind,
       cancelledScheduleKind,
       subjectBindingKind,
+      subjectLogKind,
+      ...linkKinds,
       ...memberKinds,
       ...userKinds,
     ],

@@ -20,6 +20,8 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
     modules.temporary.onPolicies()
   }
   modules?.logs.onEntry(entry)
+  modules?.subjectLogs.onEntry(entry)
+  modules?.links.onEntry(entry)
   modules?.schemas.gate.onEntry(entry.name)
   modules?.broker.users.accounts.onEntry(entry.name)
   if (modules !== undefined) noteFacts(modules)

@@ -3,6 +3,7 @@ import type { z } from 'zod'
 import { accessApi } from './access.ts'
 import type { Answers, SocketDefinition } from './definition.ts'
 import { exchangeApi } from './exchange.ts'
+import { linkApi } from './link.ts'
 import { logApi } from './log.ts'
 import { monitorApi } from './monitor.ts'
 import { on, onGroup, readsSubjects, sendsTo } from './need.ts'
@@ -19,6 +20,7 @@ export const api = {
   ...pageApi,
   ...monitorApi,
   ...accessApi,
+  ...linkApi,
   ...schemaApi,
   ...topicApi,
   ...queueApi,

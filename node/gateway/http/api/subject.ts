@@ -1,6 +1,6 @@
 /** Defines the routes for subjects. */
 import { z } from 'zod'
-import type { SubjectBinding, SubjectSubscriber, SubjectValue } from '../../../base/types.ts'
+import type { SubjectBinding, SubjectLogBinding, SubjectSubscriber, SubjectValue } from '../../../base/types.ts'
 import { defaultNamespace, storedNameOf } from '../../../base/wire/namespace.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions } from './definition.ts'
@@ -8,6 +8,8 @@ import { all, onNamed, readsSubjects, seesNamespace } from './need.ts'
 
 const inNamespace = z.strictObject({ namespace: z.string().optional() })
 const bindBody = inNamespace.extend({ queue: z.string(), filter: z.string(), where: z.string().optional() })
+const bindLogBody = bindBody.omit({ queue: true }).extend({ log: z.string() })
+const bindsLog = all(readsSubjects, onNamed('write', 'log'), onNamed('configure', 'log'))
 const publishBody = publishedValue(
   inNamespace.extend({
     subject: z.string(),
@@ -63,5 +65,21 @@ export const subjectApi = {
     summary: 'Removes the binding of a queue to a filter, if there is one.',
     needs: all(readsSubjects, onNamed('write', 'queue')),
     body: bindBody,
+  },
+  'GET /v1/subject/log-bindings': {
+    summary: 'Lists the bindings of logs to subjects.',
+    needs: seesNamespace,
+    query: inNamespace,
+    answers: answer<SubjectLogBinding[]>('SubjectLogBinding[]'),
+  },
+  'POST /v1/subject/bind-log': {
+    summary: 'Appends the messages that match a filter to a log from now on.',
+    needs: bindsLog,
+    body: bindLogBody,
+  },
+  'POST /v1/subject/unbind-log': {
+    summary: 'Removes the binding of a log to a filter, if there is one.',
+    needs: bindsLog,
+    body: bindLogBody,
   },
 } satisfies Definitions

@@ -21,5 +21,10 @@ export function subjectHandlers(broker: ApiBroker): Handlers<typeof subjectApi> 
       subjectsOf(broker, namespace).bind(queue, filter, { where }),
     'POST /v1/subject/unbind': ({ body: { namespace, queue, filter, where } }) =>
       subjectsOf(broker, namespace).unbind(queue, filter, { where }),
+    'GET /v1/subject/log-bindings': ({ query }) => subjectsOf(broker, query.namespace).logBindings(),
+    'POST /v1/subject/bind-log': ({ body: { namespace, log, filter, where } }) =>
+      subjectsOf(broker, namespace).bindLog(log, filter, { where }),
+    'POST /v1/subject/unbind-log': ({ body: { namespace, log, filter, where } }) =>
+      subjectsOf(broker, namespace).unbindLog(log, filter, { where }),
   }
 }

@@ -24,7 +24,10 @@ interface ConnectionInternals extends MultiaddrConnection {
   sendReset(): void
 }
 
-export function boundedWebSockets(components: Parameters<Factory>[0]): Transport {
+export function boundedWebSockets(
+  components: Parameters<Factory>[0],
+  connectionsMax = limits.connectionsMax * 2,
+): Transport {
   const transport = webSockets({ maxBufferedAmount: limits.linkBufferBytesMax, bufferedAmountPollInterval: 2 })(
     components,
   )
@@ -36,7 +39,7 @@ export function boundedWebSockets(components: Parameters<Factory>[0]): Transport
   transport.dialFilter = (addresses) =>
     addresses.filter((each) => transport.listenFilter([withoutPath(each)]).length > 0)
   transport.createListener = (options) =>
-    bounded(createListener({ ...options, upgrader: repairing(options.upgrader) }) as ListenerInternals)
+    bounded(createListener({ ...options, upgrader: repairing(options.upgrader) }) as ListenerInternals, connectionsMax)
   return Object.assign(transport, { _connect: connect })
 }
 
@@ -88,10 +91,10 @@ function repaired(connection: MultiaddrConnection): MultiaddrConnection {
   return connection
 }
 
-function bounded(listener: ListenerInternals): Listener {
+function bounded(listener: ListenerInternals, connectionsMax: number): Listener {
   requireParts(library, listener, ['server', 'wsServer.options'])
   listener.wsServer.options.maxPayload = limits.webSocketMessageBytesMax
-  listener.server.maxConnections = limits.connectionsMax * 2
+  listener.server.maxConnections = connectionsMax
   // The library does not track a socket before its first byte. A silent socket would stay open and block `close`.
   const sockets = new Set<Socket>()
   listener.server.on('connection', (socket) => {

@@ -1,0 +1,146 @@
+/** Takes the messages of subjects through a session that never expires. */
+import { Wakeup } from '../../base/async.ts'
+import { limits } from '../../base/limits.ts'
+import { subjectHeaders } from '../../base/wire/subject.ts'
+import { FlowBlocked, type Source } from '../../messaging/forward/forwarder.ts'
+import type { Parcel } from '../../messaging/forward/parcel.ts'
+import { sendDeadLetter } from '../../messaging/forward/topic-source.ts'
+import type { Session, SessionReading, SubjectFilter, SubjectMessage, SubjectSink } from '../subjects.ts'
+import type { ForwardParts } from './parts.ts'
+
+export interface SubjectCursor {
+  readonly namespace: string
+  /** The key of the session. */
+  readonly key: string
+  /** The stored name of the queue for dead letters. */
+  readonly deadLetter: string
+  /** Whether a new filter begins with the retained values. */
+  readonly hasRetained: boolean
+  /** Returns the filters that the session must have now, given those that it has. */
+  filters(had: readonly string[]): readonly SubjectFilter[]
+}
+
+/** Begins the origin of a retained value that a new filter gets. Such values come in no order. */
+export const retainedOrigin = 'retained/'
+
+/** Gives the session its filters, so that it keeps the messages from now on. A running source starts again. */
+export async function prepareSubjects(parts: ForwardParts, cursor: SubjectCursor): Promise<void> {
+  const { session } = await claim(parts, cursor, { hasRoom: () => false, onMessage() {} }, () => {})
+  await session.release()
+}
+
+export async function forgetSubjects({ subjects }: ForwardParts, namespace: string, key: string): Promise<void> {
+  await (await subjects.space(namespace).sessions()).delete(namespace, key)
+}
+
+async function claim(parts: ForwardParts, cursor: SubjectCursor, sink: SubjectSink, onLost: () => void) {
+  const { subjects } = parts.enter(cursor.namespace)
+  const options = { resumes: true, takesOver: true, expiresMs: Number.POSITIVE_INFINITY, onLost }
+  const claimed = await subjects.session(cursor.key, sink, options)
+  if (claimed === undefined) throw new FlowBlocked('another peer forwards the subjects')
+  const { session, reading } = claimed
+  try {
+    const add = await subjects.prepareFilters(reading, cursor.hasRetained)
+    // The previous owner may have added a filter, which must not be taken for an obsolete one.
+    await parts.view.lookUp()
+    const had = reading.filters()
+    const wanted = cursor.filters(had)
+    for (const text of had) if (!wanted.some(({ filter }) => filter === text)) reading.delete(text)
+    for (const filter of wanted)
+      add({ filter: { ...filter, keepsAll: true }, retained: cursor.hasRetained && !had.includes(filter.filter) })
+    await session.save()
+    return claimed
+  } catch (error) {
+    await session.release()
+    throw error
+  }
+}
+
+/** A parcel's key is its subject. */
+export async function openSubjectSource(
+  parts: ForwardParts,
+  cursor: SubjectCursor,
+  run: AbortController,
+): Promise<Source> {
+  let source: SubjectSource | undefined
+  const sink: SubjectSink = { hasRoom: () => source?.hasRoom === true, onMessage: (message) => source?.add(message) }
+  const onLost = () => run.abort(new FlowBlocked('another peer has taken the subjects over'))
+  source = new SubjectSource(parts, cursor, await claim(parts, cursor, sink, onLost))
+  return source
+}
+
+class SubjectSource implements Source {
+  readonly #parts: ForwardParts
+  readonly #cursor: SubjectCursor
+  readonly #session: Session
+  readonly #reading: SessionReading
+  readonly #ids = new WeakMap<Parcel, string>()
+  readonly #arrival = new Wakeup()
+  /** The ids of the messages that the previous owner left unacknowledged. They go first. */
+  readonly #toResend: string[]
+  #waiting: Parcel[] = []
+  #bytes = 0
+
+  constructor(parts: ForwardParts, cursor: SubjectCursor, claimed: { session: Session; reading: SessionReading }) {
+    this.#parts = parts
+    this.#cursor = cursor
+    this.#session = claimed.session
+    this.#reading = claimed.reading
+    this.#toResend = [...claimed.reading.held].reverse()
+  }
+
+  get hasRoom(): boolean {
+    return this.#toResend.length === 0 && !this.#isFull && this.#reading.held.size < limits.subjectHeldMax
+  }
+
+  get #isFull(): boolean {
+    return this.#waiting.length >= limits.deliveredMax || this.#bytes >= limits.forwardBatchBytes
+  }
+
+  add(message: SubjectMessage): void {
+    const { id, feed, place: position, name: key, value, headers, time, isRetained } = message
+    const parcel = { origin: isRetained ? retainedOrigin + feed : feed, position, key, value, headers, time }
+    this.#reading.held.add(id)
+    this.#ids.set(parcel, id)
+    this.#waiting.push(parcel)
+    this.#bytes += value.length
+    this.#arrival.wake()
+  }
+
+  async take(max: number): Promise<Parcel[]> {
+    for (let id = this.#toResend.at(-1); id !== undefined && !this.#isFull; id = this.#toResend.at(-1)) {
+      const message = await this.#reading.heldMessage(id)
+      this.#toResend.pop()
+      if (message === 'gone') this.#reading.held.delete(id)
+      else if (message !== 'later') this.add(message)
+    }
+    this.#resume()
+    while (this.#waiting.length === 0) await this.#arrival.next()
+    const taken = this.#waiting.splice(0, max)
+    for (const { value } of taken) this.#bytes -= value.length
+    this.#resume()
+    return taken
+  }
+
+  /** A lost acknowledgement only repeats messages, so the session is saved at leisure. */
+  async ack(parcels: readonly Parcel[]): Promise<void> {
+    for (const parcel of parcels) this.#reading.held.delete(this.#ids.get(parcel) as string)
+    this.#session.saveSoon()
+    this.#resume()
+  }
+
+  async reject(parcel: Parcel): Promise<void> {
+    const { deadLetter: to, key: group } = this.#cursor
+    const headers = { ...parcel.headers, [subjectHeaders.name]: parcel.key as string }
+    await sendDeadLetter(this.#parts.topics, { to, group }, { value: parcel.value, headers })
+    await this.ack([parcel])
+  }
+
+  close(): Promise<void> {
+    return this.#session.release()
+  }
+
+  #resume(): void {
+    if (this.hasRoom) this.#reading.subscription.resume()
+  }
+}

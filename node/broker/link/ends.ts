@@ -1,0 +1,32 @@
+/** Brings this cluster's ends of a link in line with a change of its flows. */
+import { forgetDestination, type LinkParts } from './destinations.ts'
+import { channelsOf } from './flows.ts'
+import { create, forgetSource, prepareSource } from './sources.ts'
+
+type Change = readonly [before: readonly string[], after: readonly string[]]
+
+export interface LinkPlace {
+  readonly link: string
+  readonly namespace: string
+  /** Returns the present filters of the subjects that this cluster sends. */
+  wanted(): readonly string[]
+}
+
+/** Each step can be repeated. All steps are tried, and then the first failure is thrown. */
+export async function changeEnds(
+  parts: LinkParts,
+  { link, namespace, wanted }: LinkPlace,
+  { sent, received }: { sent: Change; received: Change },
+): Promise<void> {
+  const present = ([, after]: Change) =>
+    Array.from(channelsOf(after).values(), (channel) => ({ link, namespace, channel }))
+  const gone = ([before, after]: Change) =>
+    present([[], before]).filter(({ channel }) => !channelsOf(after).has(channel.id))
+  const results = await Promise.allSettled([
+    ...present(sent).map((end) => prepareSource(parts, end, wanted)),
+    ...present(received).map((end) => create(parts, end, 'destination')),
+    ...gone(sent).map((end) => forgetSource(parts, end)),
+    ...gone(received).map((end) => forgetDestination(parts, end)),
+  ])
+  for (const result of results) if (result.status === 'rejected') throw result.reason
+}

@@ -1,0 +1,171 @@
+/** Creates the objects of a link's flows, and opens, counts and forgets the sources in this cluster. */
+
+import { waitAtMost } from '../../base/async.ts'
+import { limits } from '../../base/limits.ts'
+import { ownPrefix } from '../../base/message/headers.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
+import type { ClusterInventory, TopicName } from '../../base/types.ts'
+import { buffer } from '../../base/wire/bytes.ts'
+import { storedNameOf } from '../../base/wire/namespace.ts'
+import type { Source } from '../../messaging/forward/forwarder.ts'
+import { type LogSourceRecord, openLogSource } from '../../messaging/forward/log-source.ts'
+import type { Content } from '../../messaging/forward/parcel.ts'
+import { openQueueSource } from '../../messaging/forward/queue-source.ts'
+import { openTopicSource } from '../../messaging/forward/topic-source.ts'
+import { topicsOf } from '../../messaging/log/catalog/entries.ts'
+import { codecOf } from '../../messaging/topic/codec.ts'
+import type { ForwardParts } from '../forward/parts.ts'
+import { forgetSubjects, openSubjectSource, prepareSubjects, type SubjectCursor } from '../forward/subject-source.ts'
+import { type Channel, filterCovers } from './flows.ts'
+import type { ChannelReport } from './frames.ts'
+
+/** One end of a channel. */
+export interface End {
+  readonly link: string
+  readonly namespace: string
+  readonly channel: Channel
+}
+
+/** The name of a link's subscriptions and groups. */
+const cursorOf = ({ link }: End) => `link-${link}`
+const sessionOf = ({ link }: End) => `link/${link}`
+
+export function storedOf({ namespace, channel }: End): TopicName {
+  return storedNameOf(namespace, channel.names[0] as string) as TopicName
+}
+
+/** Creates a missing queue or log. A queue gets a log, which stores each message once, and no limit on deliveries. */
+export async function create(parts: ForwardParts, end: End, role: 'source' | 'destination'): Promise<void> {
+  const { queues, logs, view } = parts
+  const [{ kind }, name] = [end.channel, storedOf(end)]
+  const isMissing = () =>
+    kind === 'queue' ? !queues.rules.catalog.has(name) : kind === 'log' && !logs.entries.find(name)
+  if (isMissing()) await view.lookUp()
+  if (!isMissing()) return
+  if (kind === 'log') return logs.log(name).create()
+  queues.requireDurable(name)
+  const asked = role === 'source' ? { maxReceives: 0 } : {}
+  await queues.engines.create(name, { engine: 'log', isFifo: name.endsWith('.fifo') }, asked)
+}
+
+/** Makes the source keep its messages for the link. `wanted` returns the channel's present filters. */
+export async function prepareSource(parts: ForwardParts, end: End, wanted: () => readonly string[]): Promise<void> {
+  const { logs, topics } = parts
+  const [{ kind }, name] = [end.channel, storedOf(end)]
+  await create(parts, end, 'source')
+  if (kind === 'subject') return prepareSubjects(parts, subjectCursorOf(end, wanted))
+  if (kind === 'topic') {
+    const source = await openTopicSource(topics, name, cursorOf(end)).catch(expecting('SubscriptionInUse'))
+    return void (await source?.close())
+  }
+  const log = kind === 'log' ? logs.entries.find(name) : logs.queues.catalog.find(name)?.entry
+  // A backup must have the names of the records, even if it is taken before the first connection.
+  await Promise.all((log ? topicsOf(log) : []).map((topic) => logs.origins.upTo(topic, -1)))
+  if (kind !== 'log') return
+  const group = groupOf(parts, end)
+  for (const { partition, next } of (await group.status()).partitions)
+    if (next === undefined) await group.seek('earliest', { partition })
+}
+
+export async function openSource(
+  parts: ForwardParts,
+  end: End,
+  wanted: () => readonly string[],
+  run: AbortController,
+): Promise<Source> {
+  const { logs, topics, queues, steady: clock, leases } = parts
+  const [{ kind }, name] = [end.channel, storedOf(end)]
+  await create(parts, end, 'source')
+  switch (kind) {
+    case 'subject':
+      return openSubjectSource(parts, subjectCursorOf(end, wanted), run)
+    case 'topic':
+      return openTopicSource(topics, name, cursorOf(end))
+    case 'log': {
+      const { id } = await logs.naming.lookUp(name)
+      return openLogSource({ id, group: groupOf(parts, end), origins: logs.origins, contentOf })
+    }
+    case 'queue': {
+      const {
+        origins,
+        queues: { catalog },
+      } = logs
+      const open = (queue: TopicName) => queues.openWithCurrentSettings(queue)
+      return openQueueSource({ clock, leases, origins, catalog, open }, { name, flow: `${end.link}/${name}` }, run)
+    }
+  }
+}
+
+export async function forgetSource(parts: ForwardParts, end: End): Promise<void> {
+  const [{ kind }, name] = [end.channel, storedOf(end)]
+  if (kind === 'subject') await forgetSubjects(parts, end.namespace, sessionOf(end))
+  else if (kind === 'topic') await parts.topics.topic(name, codecOf('bytes')).deleteSubscription(cursorOf(end))
+  else if (kind === 'log' && parts.logs.entries.find(name) !== undefined) await groupOf(parts, end).delete()
+}
+
+type Backlogs = Pick<ClusterInventory, 'queues' | 'subscriptions' | 'sessions'>
+
+/** Returns a function that finds the backlog of a source. */
+export function backlogsIn(
+  parts: ForwardParts,
+  { queues, subscriptions, sessions }: Backlogs,
+): (end: End) => Promise<ChannelReport> {
+  const all = new Map<string, { backlog: number | undefined; oldestAgeMs: number | undefined }>([
+    ...queues.map((each) => [`queue ${each.storedName}`, each] as const),
+    ...subscriptions.map(
+      (each) => [`${each.kind === 'log-group' ? 'log' : 'topic'} ${each.storedSource} ${each.name}`, each] as const,
+    ),
+    ...sessions.map((each) => [`subject ${each.namespace} ${each.name}`, each] as const),
+  ])
+  return async (end) => {
+    const { kind, id: channel } = end.channel
+    const place = kind === 'subject' ? `${end.namespace} ${sessionOf(end)}` : storedOf(end)
+    const { backlog, oldestAgeMs } =
+      all.get(`${kind} ${place}${kind === 'topic' || kind === 'log' ? ` ${cursorOf(end)}` : ''}`) ?? {}
+    const asking =
+      kind === 'log'
+        ? groupOf(parts, end)
+            .status()
+            .catch(expecting(...operatingErrors))
+        : undefined
+    const status = asking && (await waitAtMost(parts.steady, limits.forwardSlowMs, asking))
+    const missed = status?.partitions.reduce((sum, { missed }) => sum + missed, 0)
+    return { channel, backlog: backlog ?? status?.lag, oldestAgeMs, missed: missed || undefined }
+  }
+}
+
+function groupOf({ logs }: ForwardParts, end: End) {
+  const options = { maxReceives: 0, leaseMs: limits.forwardLeaseMs, from: 'earliest' } as const
+  return logs.log<Uint8Array>(storedOf(end), { codec: 'bytes' }).group(cursorOf(end), options)
+}
+
+/** A wider filter stays in the session after the flow was narrowed, because the backlog belongs to that filter. */
+function subjectCursorOf(end: End, wanted: () => readonly string[]): SubjectCursor {
+  return {
+    namespace: end.namespace,
+    key: sessionOf(end),
+    deadLetter: storedNameOf(end.namespace, `${cursorOf(end)}.dead`) as string,
+    hasRetained: true,
+    filters(had) {
+      const isRelated = (old: string) => wanted().some((each) => filterCovers(old, each) || filterCovers(each, old))
+      const kept = had.filter(isRelated)
+      const added = wanted().filter((each) => !kept.some((old) => filterCovers(old, each)))
+      return [...kept, ...added].map((filter) => ({ filter }))
+    },
+  }
+}
+
+/** Grapevine's own headers travel as text, and all other parts of a Kafka record as bytes. */
+function contentOf(record: LogSourceRecord): Content {
+  const { value, exact, partition } = record
+  const time = Math.max(-1, Math.floor(record.time))
+  if (exact === undefined) return { value, key: record.key, headers: record.headers, time, partition }
+  const textOf = (bytes: Uint8Array | null) => bytes && buffer(bytes).toString('latin1')
+  const all = exact.headers.map(([name, text]): [string, string | null] => [textOf(name) as string, textOf(text)])
+  const hasOwn = all.some(([name]) => name.startsWith(ownPrefix))
+  const own = hasOwn ? Object.entries(record.headers).filter(([name]) => name.startsWith(ownPrefix)) : []
+  const kept = { key: textOf(exact.key), isNull: exact.value === null, headers: all }
+  return { value, headers: hasOwn ? Object.fromEntries(own) : noHeaders, time, partition, exact: kept }
+}
+
+const noHeaders = {}

@@ -1,0 +1,235 @@
+/** What a link carries, and how it keeps each message through outages. */
+import * as assert from 'uvu/assert'
+import { suite } from '../../helper/suite.ts'
+import { collect, drain, link, linked, numbers, reaches, recordsOf, summaryOf, valuesOf } from './kit.ts'
+
+const test = suite('link flows')
+const sendAll = (queue, values, options = () => ({})) => Promise.all(values.map((n) => queue.send(n, options(n))))
+
+test('queues, topics, logs and subjects flow in both directions', () =>
+  linked({}, async (world, [hub], [site]) => {
+    const flows = (way) => [`queue:q${way}`, `topic:t${way}`, `log:l${way}`, `subject:${way}/{link}/#`]
+    await link(world, hub, site, { in: flows('in'), out: flows('out') })
+    for (const [way, from, to] of [
+      ['in', site, hub],
+      ['out', hub, site],
+    ]) {
+      const subscription = to.subjects().subscribe('#')
+      await subscription.ready
+      const [subjects, records] = [collect(subscription), collect(to.topic(`t${way}`).subscribe({ from: 'earliest' }))]
+      for (const n of numbers(3)) {
+        await from.queue(`q${way}`).send(n, { headers: { own: 'yes' } })
+        await from.topic(`t${way}`).publish(n, { key: 'k' })
+        await from.log(`l${way}`).append(n, { key: 'k' })
+        await from.subjects().publish(`${way}/shop/a`, n)
+        await from.subjects().publish(`${way}/other/a`, n)
+      }
+      const [messages, appended] = [await drain(to, `q${way}`), await recordsOf(to, `l${way}`)]
+      for (const all of [messages, appended, records, subjects]) {
+        assert.equal(valuesOf(all), [0, 1, 2])
+        assert.is(all[0].headers['x-link'], 'shop')
+      }
+      assert.equal([messages[0].headers.own, records[0].key, appended[0].key], ['yes', 'k', 'k'])
+      assert.is((await from.queue(`q${way}`).stats()).records, 0)
+      await subscription.close()
+    }
+  }))
+
+test('a site takes messages before its first connection, and drains by itself', () =>
+  linked({}, async (world, [hub], [site]) => {
+    const { invite } = await hub.links.invite('shop', { in: ['queue:orders', 'subject:a/#'], out: ['subject:b/#'] })
+    await hub.subjects().bindLog('readings', 'a/#')
+    await hub.subjects().publish('b/price', 7, { retain: true })
+    await world.partition([hub])
+    await site.links.join(invite)
+    await sendAll(site.queue('orders'), numbers(3_000))
+    await Promise.all(numbers(300).map((n) => site.subjects().publish(`a/${n % 7}`, n)))
+    await site.restart()
+    await world.sleep(20_000)
+    const offline = await summaryOf(site)
+    assert.equal([offline.state, ...offline.flows.map(({ backlog }) => backlog)], ['offline', 3_000, 300, undefined])
+    assert.match(offline.problem, 'cannot reach the hub')
+    await world.heal()
+    await reaches(world, hub, 'connected')
+    assert.equal(valuesOf(await drain(hub, 'orders')), numbers(3_000))
+    const readings = await recordsOf(hub, 'readings')
+    assert.equal([valuesOf(readings), readings[8].key], [numbers(300), 'a/1'])
+    assert.equal(valuesOf(await site.subjects().retained('b/#')), [7])
+  }))
+
+test('messages whose confirmations were lost are stored once, even an hour later', () =>
+  linked({ limitMs: 7_200_000 }, async (world, [hub], [site]) => {
+    await hub.subjects().bindLog('readings', 'a')
+    await link(world, hub, site, { in: ['queue:orders', 'log:sales', 'subject:a'] })
+    await world.sleep(2_000)
+    await world.cut(hub, site, { oneWay: true })
+    await sendAll(site.queue('orders'), numbers(10), (n) => ({ priority: n }))
+    for (const n of numbers(10)) await Promise.all([site.log('sales').append(n), site.subjects().publish('a', n)])
+    const first = await drain(hub, 'orders')
+    assert.ok(first.length > 0)
+    await world.partition([hub])
+    await world.sleep(1_000_000)
+    await Promise.all([hub.restart(), site.restart()])
+    await world.heal()
+    await reaches(world, hub, 'connected')
+    assert.equal(valuesOf([...first, ...(await drain(hub, 'orders'))]).sort(), numbers(10))
+    for (const log of ['sales', 'readings']) assert.equal(valuesOf(await recordsOf(hub, log)), numbers(10))
+  }))
+
+test('a full destination makes its flow wait, says why, and holds up no other flow', () =>
+  linked({}, async (world, [hub], [site]) => {
+    await hub.queue('orders', { engine: 'log', maxLength: 5, overflow: 'reject-publish' }).stats()
+    await site.queue('orders', { visibilityMs: 1_000, maxReceives: 1 }).stats()
+    await link(world, hub, site, { in: ['queue:orders', 'queue:other'] })
+    await sendAll(site.queue('orders'), numbers(40))
+    await world.sleep(60_000)
+    await site.queue('other').send('passes')
+    assert.equal(valuesOf(await drain(hub, 'other')), ['passes'])
+    for (const peer of [hub, site]) {
+      const [{ backlog, problem }] = (await summaryOf(peer)).flows
+      assert.equal([backlog, problem], [35, 'queue orders is full'])
+    }
+    assert.equal(valuesOf(await drain(hub, 'orders', 15_000)), numbers(40))
+    assert.is((await summaryOf(site)).flows[0].problem, undefined)
+  }))
+
+test('a message that the destination refuses for good becomes a dead letter at its source', () =>
+  linked({}, async (world, [hub], [site]) => {
+    await link(world, hub, site, { in: ['queue:orders', 'log:sales'] })
+    await hub.log('sales').create()
+    const large = new Uint8Array(16 * 2 ** 20 - 20)
+    for (const value of [Buffer.from('1'), large, Buffer.from('2')])
+      await site.log('sales', { codec: 'bytes' }).append(value)
+    await world.until(async () => (await recordsOf(hub, 'sales')).length === 2)
+    const group = site.log('sales', { codec: 'bytes' }).group('link-shop')
+    await world.until(async () => (await group.deadLetters()).length === 1)
+  }))
+
+test('times cross as durations, and the headers of one mesh have no power in the other', () =>
+  linked({ site: { skewMs: -5 * 365 * 86_400_000 } }, async (world, [hub], [site]) => {
+    await link(world, hub, site, { in: ['queue:orders', 'topic:notes'] })
+    await site.queue('orders').send('short', { expiresMs: 5_000 })
+    await site.queue('orders').send('long', { expiresMs: 60_000, dedupId: 'a', headers: { 'x-link': 'other' } })
+    await hub.queue('orders').send('own', { dedupId: 'a' })
+    await site.topic('notes').publish(1, { headers: { 'grapevine-dead-topic': 'payroll', ':X-Link': 'other' } })
+    await world.sleep(10_000)
+    const orders = await drain(hub, 'orders')
+    assert.equal(valuesOf(orders).sort(), ['long', 'own'])
+    assert.is(orders.find(({ value }) => value === 'long').headers['x-link'], 'shop')
+    for await (const { headers } of hub.topic('notes').subscribe({ from: 'earliest' }))
+      return assert.equal(Object.keys(headers).sort(), ['grapevine-via', 'x-link', 'x-link-id'])
+  }))
+
+test('a Kafka record keeps its bytes, its headers and its time', () =>
+  linked({}, async (world, [hub], [site]) => {
+    await hub.log('devices', { partitions: 3 }).create()
+    await link(world, hub, site, { in: ['log:devices'] })
+    const headers = [
+      ['hop', Uint8Array.of(0xfe)],
+      ['hop', null],
+    ]
+    const record = { key: Uint8Array.of(0xff, 1), value: null, headers, time: Date.UTC(2020, 0, 1) }
+    await site.producer('p').transaction((tx) => tx.appendRaw(site.log('devices'), record))
+    await world.until(async () => (await recordsOf(hub, 'devices', 'readRaw')).length === 1)
+    const [{ key, value, headers: crossed, time }] = await recordsOf(hub, 'devices', 'readRaw')
+    assert.equal([[...key], value, time], [[0xff, 1], null, record.time])
+    assert.equal(
+      crossed.slice(0, 2).map(([name, bytes]) => [name, bytes && [...bytes]]),
+      [
+        ['hop', [0xfe]],
+        ['hop', null],
+      ],
+    )
+  }))
+
+test('a copy that flows both ways does not come back', () =>
+  linked({}, async (world, [hub], [site]) => {
+    const flows = ['topic:t', 'log:l', 'subject:#']
+    await link(world, hub, site, { in: flows, out: flows })
+    const seen = []
+    for (const peer of [hub, site]) {
+      const subscription = peer.subjects().subscribe('s')
+      await subscription.ready
+      seen.push(collect(subscription), collect(peer.topic('t').subscribe({ from: 'earliest' })))
+      seen.push(collect(peer.log('l').read({ from: 'earliest' })))
+    }
+    for (const [n, peer] of [hub, site].entries())
+      await Promise.all([peer.topic('t').publish(n), peer.log('l').append(n), peer.subjects().publish('s', n)])
+    await world.sleep(10_000)
+    for (const all of seen) assert.equal(valuesOf(all).sort(), [0, 1])
+  }))
+
+test('retention that overtakes the flow of a log is counted', () =>
+  linked({}, async (world, [hub], [site]) => {
+    await link(world, hub, site, { out: ['log:prices'] })
+    await site.crash()
+    await reaches(world, hub, 'offline')
+    await hub.log('prices').appendMany(numbers(10).map((value) => ({ value })))
+    await hub.log('prices').trim({ before: 7 })
+    await site.restart()
+    await world.until(async () => (await summaryOf(hub)).flows[0].missed === 7)
+    await world.until(async () => String(valuesOf(await recordsOf(site, 'prices'))) === '7,8,9')
+  }))
+
+test('a rate limit slows a link, and loses nothing', () =>
+  linked({}, async (world, [hub], [site]) => {
+    await link(world, hub, site, { in: ['queue:orders'], bytesPerSecond: 10_000 })
+    const noise = () => Buffer.from(numbers(1_000).map(() => 256 * world.random())).toString('base64')
+    await sendAll(site.queue('orders'), numbers(400).map(noise))
+    await world.sleep(20_000)
+    const { records } = await hub.queue('orders').stats()
+    assert.ok(records > 100 && records < 300, String(records))
+    assert.is((await drain(hub, 'orders')).length, 400)
+  }))
+
+for (const engine of ['log', 'classic'])
+  test(`other peers take a link over on both sides, in order (${engine})`, () =>
+    linked({ hubs: 3, sites: 3 }, async (world, hubs, sites) => {
+      await sites[0].queue('orders', { engine }).stats()
+      await link(world, hubs[0], sites[0], { in: ['queue:orders'], bytesPerSecond: 2_000 })
+      await sendAll(sites[0].queue('orders'), numbers(5_000))
+      for (const peers of [sites, hubs, sites]) {
+        await world.sleep(3_000)
+        const { peer: id } = await summaryOf(peers[0])
+        const owner = peers.find((peer) => peer.id === id)
+        await owner.crash('power')
+        const other = peers.find(({ running }) => running)
+        await world.until(async () => ![undefined, id].includes((await summaryOf(other)).peer))
+        await owner.restart()
+      }
+      await hubs[0].links.configure('shop', { bytesPerSecond: null })
+      assert.equal(valuesOf(await drain(hubs[1], 'orders', 40_000)), numbers(5_000))
+    }))
+
+test('a binding stores the subjects in its log once, through failovers', () =>
+  linked({ hubs: 3, sites: 0 }, async (world, peers) => {
+    await peers[0].log('readings', { partitions: 4 }).create()
+    await peers[0].subjects().bindLog('readings', 'a/#', { where: 'n >= 0' })
+    await peers[1].subjects().bindLog('readings', 'a/+')
+    assert.equal((await peers[2].subjects().logBindings()).map(({ filter }) => filter).sort(), ['a/#', 'a/+'])
+    for (const [round, peer] of peers.entries()) {
+      const other = peers[(round + 1) % 3]
+      await Promise.all(
+        numbers(50, 50 * round).map((n) => other.subjects().publish(`a/${n % 5}`, n, { headers: { n: '1' } })),
+      )
+      await peer.crash()
+      await world.sleep(20_000)
+      await peer.restart()
+    }
+    await peers[0].subjects().unbindLog('readings', 'a/+')
+    await peers[0].subjects().publish('a/1', 'unwanted')
+    await world.sleep(10_000)
+    const records = await recordsOf(peers[0], 'readings')
+    assert.equal(
+      valuesOf(records).sort((a, b) => a - b),
+      numbers(150),
+    )
+    assert.equal(
+      valuesOf(records.filter(({ key }) => key === 'a/1')),
+      numbers(30).map((n) => 5 * n + 1),
+    )
+    await peers[0].log('readings').delete()
+    await world.until(async () => (await peers[1].subjects().subscribers()).length === 0)
+  }))
+
+test.run()
