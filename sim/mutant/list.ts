@@ -3,6 +3,7 @@ import { confirmationMutants } from './confirmation.ts'
 import { gatewayMutants } from './gateways.ts'
 import { groupMutants } from './group.ts'
 import { kafkaMutants } from './kafka.ts'
+import { linkMutants } from './link.ts'
 import { metadataMutants } from './metadata.ts'
 import type { Mutant } from './mutant.ts'
 import { nameMutants } from './names.ts'
@@ -30,4 +31,5 @@ export const mutants: readonly Mutant[] = [
   ...sharingMutants,
   ...stateMutants,
   ...outdatedMutants,
+  ...linkMutants,
 ]

@@ -33,6 +33,7 @@ export type RunKind =
   | 'commits'
   | 'metadata'
   | 'pulsar'
+  | 'links'
   | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {

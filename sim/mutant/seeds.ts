@@ -3,6 +3,7 @@ import { writeSync } from 'node:fs'
 import { drawPlan } from '../draw.ts'
 import type { Flags } from '../fault/fault.ts'
 import { type FaultKind, kindsWith } from '../fault/kinds.ts'
+import { runLinked } from '../linked/run.ts'
 import { type Focus, focuses, type Wish, type WorkloadKind } from '../plan.ts'
 import { runPlan } from '../run.ts'
 import type { SeedVerdict } from './hunt.ts'
@@ -40,7 +41,7 @@ function wishOf(seed: number): Wish {
  * Returns the plan for a run with a specific workload. For groups, queues and requests, the seed selects between
  * process failures, network failures, all faults and no faults.
  */
-function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual'>): Wish {
+function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual' | 'links'>): Wish {
   const small = { peers: 3 + (seed % 4), seconds: 50 }
   if (isFocus(runKind)) return { ...small, workload: [runKind === 'loan' ? 'queue' : 'group'], focus: runKind }
   if (runKind === 'deletion' || runKind === 'log') return { peers: 3, seconds: 20, workload: [runKind] }
@@ -60,15 +61,22 @@ function withNewer(known: FaultKind[], test: (flags: Flags) => boolean): FaultKi
 
 const isFocus = (runKind: string): runKind is Focus => (focuses as readonly string[]).includes(runKind)
 
-const [from, to] = process.argv.slice(2, 4).map(Number)
-const runKind = process.argv[4] as RunKind
-for (let seed = Number(from); seed <= Number(to); seed++) {
+async function verdictOf(seed: number, runKind: RunKind): Promise<SeedVerdict> {
+  if (runKind === 'links') {
+    const { violations, counts } = await runLinked(seed)
+    return { seed, ok: violations.length === 0, text: violations[0] ?? '', ...counts }
+  }
   const wish = runKind === 'usual' ? wishOf(seed) : sharedWishOf(seed, runKind)
   // The atlas would withhold the damage that exposes a missing copy.
   const { ok, violations } = await runPlan(drawPlan(seed, { ...wish, damage: 'any' }))
   const [first] = violations
-  const verdict: SeedVerdict = { seed, ok, text: first === undefined ? '' : `${first.promise}: ${first.text}` }
+  return { seed, ok, text: first === undefined ? '' : `${first.promise}: ${first.text}` }
+}
+
+const [from, to] = process.argv.slice(2, 4).map(Number)
+for (let seed = Number(from); seed <= Number(to); seed++) {
+  const verdict = await verdictOf(seed, process.argv[4] as RunKind)
   writeSync(1, `${JSON.stringify(verdict)}\n`)
-  if (!ok) break
+  if (!verdict.ok) break
 }
 process.exit()

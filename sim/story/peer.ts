@@ -43,7 +43,7 @@ import type {
   TopicOptions,
   TopicStatus,
 } from '../../node/index.ts'
-import type { CrashKind, SimPeer } from '../world/peer.ts'
+import type { CrashKind, DiskCopy, SimPeer } from '../world/peer.ts'
 import {
   type CallInside,
   exchangeProxy,
@@ -141,6 +141,17 @@ export class SimulatedPeer implements Peer {
   async wipe(): Promise<void> {
     await this.crash()
     this.#host.wipe()
+  }
+
+  /** Returns a copy of the peer's disk. */
+  backUp(): Promise<DiskCopy> {
+    return this.#host.copy()
+  }
+
+  /** Crashes the peer and replaces its disk with a copy, which may be of another peer. */
+  async restore(backup: DiskCopy): Promise<void> {
+    await this.crash()
+    await this.#host.restore(backup)
   }
 
   /** Suspends the process, as SIGSTOP does. */

@@ -1,0 +1,87 @@
+/** The faults of a linked run. Each has ended when its function resolves. */
+import type { SimulatedPeer } from '../story/peer.ts'
+import type { SimulatedWorld } from '../story/world.ts'
+import type { Ledger } from './ledger.ts'
+import type { Meshes } from './shapes.ts'
+
+export interface Stage {
+  readonly world: SimulatedWorld
+  readonly meshes: Meshes
+  readonly ledger: Ledger
+  say(line: string): void
+}
+
+/** Longer than the window of `dedupId`, and than the life of a producer's id. */
+const outageMs = 25 * 3_600_000
+
+const pick = <T>({ world }: Stage, all: readonly T[]) => all[Math.floor(world.random() * all.length)] as T
+const last = ({ world }: Stage, ms: number) => world.sleep(ms * (0.1 + world.random()))
+
+/** Messages still arrive at the peers `from`, but their confirmations do not leave. */
+async function mute({ world }: Stage, from: readonly SimulatedPeer[]): Promise<void> {
+  for (const peer of from)
+    for (const other of world.peers) if (!from.includes(other)) await world.cut(peer, other, { oneWay: true })
+}
+
+export async function shortFault(stage: Stage): Promise<void> {
+  const { world, meshes, say } = stage
+  const [peer, [mesh, peers]] = [pick(stage, world.peers), pick(stage, [...meshes])]
+  const kind = pick(stage, ['killed', 'power', 'pause', 'offline', 'mute', 'cut'] as const)
+  say(`${kind} ${kind === 'offline' || kind === 'mute' ? mesh : peer.name}`)
+  if (kind === 'pause') await peer.pause()
+  else if (kind === 'offline') await world.partition(peers)
+  else if (kind === 'mute') await mute(stage, peers)
+  else if (kind === 'cut') await world.partition([peer])
+  else await peer.crash(kind)
+  await last(stage, kind === 'killed' || kind === 'power' ? 3_000 : pick(stage, [2_000, 16_000]))
+  await world.heal()
+  await (kind === 'pause' ? peer.resume() : peer.running || peer.restart())
+}
+
+/** Confirmations are lost, and then all peers are off for longer than any other memory of a message lasts. */
+export async function longOutage(stage: Stage): Promise<void> {
+  const { world, meshes, say } = stage
+  const [mesh, peers] = pick(stage, [...meshes])
+  say(`mute ${mesh}, then a long outage`)
+  await mute(stage, peers)
+  await last(stage, 2_000)
+  for (const peer of world.peers) await peer.crash(pick(stage, ['killed', 'power'] as const))
+  await world.heal()
+  await world.sleep(outageMs)
+  await Promise.all(world.peers.map((peer) => peer.restart()))
+}
+
+/** A peer of the hub returns with an empty disk, and its earlier self is removed. */
+export async function loseDisk(stage: Stage): Promise<void> {
+  const { world, meshes, say } = stage
+  const hub = meshes.get('hub') ?? []
+  const peer = pick(stage, hub)
+  const [{ id }, other] = [peer, hub.find((each) => each !== peer) as SimulatedPeer]
+  say(`wipe ${peer.name}`)
+  await peer.wipe()
+  await last(stage, 3_000)
+  await peer.restart()
+  const isRemoved = () => other.removePeer(id).catch((error) => say(`not removed yet: ${error.message}`))
+  await world.until(isRemoved, { withinMs: 120_000, what: 'the lost peer is removed' })
+}
+
+/** The site loses what it has received or been given since the backup. Its backlog of that time is sent again. */
+export async function restoreSite(stage: Stage): Promise<void> {
+  const { world, meshes, ledger, say } = stage
+  const [site] = meshes.get('shop0') as [SimulatedPeer]
+  say(`back up ${site.name}`)
+  await world.partition([site])
+  await last(stage, 3_000)
+  await site.crash()
+  const [backup, since] = [await site.backUp(), world.now]
+  await world.heal()
+  await site.restart()
+  await last(stage, 8_000)
+  say(`restore ${site.name}`)
+  await site.restore(backup)
+  const until = world.now
+  ledger.excuse(
+    ({ sender, sentAt }, mesh) => sentAt <= until && (mesh === 'shop0' || (sender === site.name && sentAt >= since)),
+  )
+  await site.restart()
+}

@@ -1,0 +1,76 @@
+/** The meshes of a linked run, their links, and the flows that are sent and judged. */
+import type { SimulatedPeer } from '../story/peer.ts'
+import type { SimulatedPeerOptions } from '../story/simulate.ts'
+
+export type FlowKind = 'queue' | 'log' | 'topic' | 'subject'
+
+export interface Flow {
+  readonly kind: FlowKind
+  /** For subjects, the name of the hub's log that is bound to them. */
+  readonly name: string
+  readonly from: readonly string[]
+  readonly to: readonly string[]
+}
+
+export interface Shape {
+  readonly name: string
+  /** The number of peers in each mesh. */
+  readonly meshes: Readonly<Record<string, number>>
+  readonly links: readonly { hub: string; site: string; in: string[]; out: string[] }[]
+  readonly flows: readonly Flow[]
+  /** The fault that only this shape can bear. */
+  readonly special?: 'wipe' | 'restore'
+}
+
+export type Meshes = ReadonlyMap<string, readonly SimulatedPeer[]>
+
+function star(name: string, hubs: number, sizes: number[], special?: Shape['special']): Shape {
+  const sites = sizes.map((_, at) => `shop${at}`)
+  const inward = (kind: FlowKind, name: string): Flow => ({ kind, name, from: sites, to: ['hub'] })
+  return {
+    name,
+    meshes: { hub: hubs, ...Object.fromEntries(sizes.map((size, at) => [`shop${at}`, size])) },
+    links: sites.map((site) => ({
+      ...{ hub: 'hub', site },
+      in: ['queue:orders', 'log:sales', 'topic:notes', 'subject:readings/{link}/#'],
+      out: ['log:prices', 'queue:jobs-{link}'],
+    })),
+    flows: [
+      ...[inward('queue', 'orders'), inward('log', 'sales'), inward('topic', 'notes'), inward('subject', 'readings')],
+      { kind: 'log', name: 'prices', from: ['hub'], to: sites },
+      ...sites.map((site): Flow => ({ kind: 'queue', name: `jobs-${site}`, from: ['hub'], to: [site] })),
+    ],
+    ...(special && { special }),
+  }
+}
+
+const all = ['a', 'b', 'c']
+const ring: Shape = {
+  name: 'ring',
+  meshes: { a: 1, b: 2, c: 1 },
+  links: all.map((site, at) => ({
+    ...{ site, hub: all[(at + 1) % 3] as string, out: [] },
+    in: ['log:sales', 'topic:notes', ...(site === 'c' ? [] : ['queue:orders'])],
+  })),
+  flows: [
+    { kind: 'log', name: 'sales', from: all, to: all },
+    { kind: 'topic', name: 'notes', from: all, to: all },
+    { kind: 'queue', name: 'orders', from: ['a', 'b'], to: ['c'] },
+  ],
+}
+
+export const shapes: readonly Shape[] = [
+  star('large hub', 3, [1], 'wipe'),
+  star('large site', 1, [3]),
+  star('restored site', 1, [1, 1], 'restore'),
+  ring,
+]
+
+export function peersOf({ meshes, links }: Shape): SimulatedPeerOptions[] {
+  return Object.entries(meshes).flatMap(([cluster, length]) =>
+    Array.from({ length }, (_, at) => ({
+      ...{ name: `${cluster}-${at}`, cluster, expectPeers: length, neverAlone: length > 2 },
+      isHub: links.some(({ hub }) => hub === cluster),
+    })),
+  )
+}
