@@ -54,7 +54,8 @@ export class Ledger {
     const { flow, mesh, isExact } = expectation
     const place = `${flow} in ${mesh}`
     const violate = (what: string, values: readonly string[]) => {
-      if (values.length > 0) this.violations.push(`${place} ${what}: ${values.slice(0, 5).join(', ')} (${values.length})`)
+      if (values.length > 0)
+        this.violations.push(`${place} ${what}: ${values.slice(0, 5).join(', ')} (${values.length})`)
     }
     const known = new Set([...(this.#flows.get(flow)?.values() ?? [])].flat().map(({ value }) => value))
     const places = new Map(stored.map((value, at) => [value, at]))
