@@ -23,6 +23,7 @@ import {
   turnBetweenWrites,
 } from './network/host/system.ts'
 import { systemNetwork } from './network/host/system-network.ts'
+import { systemWeb } from './network/host/system-web.ts'
 import { systemWideArea } from './network/host/wide/system.ts'
 import { Metrics } from './peer/metrics/metrics.ts'
 import { type CheckedOptions, checkPeerOptions, type PeerOptions } from './peer/options.ts'
@@ -52,6 +53,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     openState: () => openClaimed(checked),
     network: systemNetwork,
     wideArea: systemWideArea,
+    web: systemWeb(),
     isBusy: systemIsBusy,
     load: systemLoad(),
     memory: () => ({ memoryBytes: usedMemoryBytes(), memoryBytesMax: allowedMemoryBytes() }),

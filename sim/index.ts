@@ -27,3 +27,4 @@ export { type SimulatedPeerOptions, type SimulateOptions, simulate } from './sto
 export type { Peers, SimulatedWorld } from './story/world.ts'
 export type { LinkQuality } from './world/network.ts'
 export type { CrashKind } from './world/peer.ts'
+export type { SimulatedAnswer, SimulatedEndpoint, SimulatedRequest } from './world/web.ts'

@@ -9,7 +9,7 @@ import type { Login } from '../connect/login.ts'
 import { withRunningApi } from '../connect/open.ts'
 import { definitionsDescription, readDefinitions } from '../definitions.ts'
 import { environmentWith, runChild } from '../dev/child.ts'
-import { atLeastOne, count, folder } from '../options/argument.ts'
+import { atLeastOne, count, each, folder } from '../options/argument.ts'
 import { serving } from '../options/serve.ts'
 import { apiDescription } from '../options/shared-options.ts'
 import { note, paint, tell, tellIfUnexpected, writeJson } from '../output.ts'
@@ -41,6 +41,7 @@ export function addDev(program: Command): void {
     )
     .option('--definitions <file>', definitionsDescription)
     .option('--seed <n>', 'repeat the choices of an earlier run with --chaos (default: random)', count)
+    .option('--allow-push <host>', 'as for `up`. Loopback is always allowed (repeatable)', each)
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
     .option('--json', 'print a `ready` event, and each fault, as JSON lines')
     .action(dev)
@@ -82,7 +83,7 @@ function protocolsIn(text: string): Protocol[] {
 }
 
 async function dev(command: string[], given: DevOptions & { json?: boolean; definitions?: string }): Promise<void> {
-  const { peers, serve, randomPorts = false, bind, advertise, data, strict, chaos, json } = given
+  const { peers, serve, randomPorts = false, bind, advertise, data, strict, allowPush, chaos, json } = given
   const { seed = chaos && randomInt(1_000_000) } = given
   const onFault = ({ fault, what }: ChaosEvent) => {
     if (json) writeJson({ event: 'fault', fault, what }).catch(tellIfUnexpected)
@@ -92,7 +93,7 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
   // With a command, a signal ends this process until the command has started, and then goes to the command.
   const stop = command.length === 0 ? stopSignal() : new AbortController().signal
   const { startCluster } = await import('../../node/testing.ts')
-  const options = { peers, serve, randomPorts, bind, advertise, data, strict, token, chaos, seed, onFault }
+  const options = { peers, serve, randomPorts, bind, advertise, data, strict, allowPush, token, chaos, seed, onFault }
   const file = given.definitions === undefined ? undefined : await readDefinitions(given.definitions)
   const starting = startCluster({ ...options, definitions: file?.definitions })
   const explained = (error: unknown) =>

@@ -9,6 +9,7 @@ import { create, deleteExisting, migrate, pause, resume, set } from '../queue/ch
 import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
 import { browse, purge, redrive } from '../queue/contents.ts'
+import { definePush, unpush } from '../queue/push.ts'
 import { receive, settle } from '../queue/receive.ts'
 import { send } from '../queue/send.ts'
 import { addAllSettings, addBasicSettings } from '../queue/settings.ts'
@@ -116,6 +117,16 @@ export const queue: Noun = {
     resume: {
       description: 'Let a paused queue deliver again.',
       define: (command) => command.argument('<queue>').action(resume),
+    },
+    push: {
+      description:
+        'Make the cluster deliver a queue to an HTTP endpoint, as signed webhooks. Prints the secret, unless you give one. Only peers with `up --allow-push` call the endpoint. `queue show` shows the push. Creates the queue if it does not exist.',
+      mayCreateData: true,
+      define: definePush,
+    },
+    unpush: {
+      description: 'Stop delivering a queue to its HTTP endpoint. The messages stay in the queue.',
+      define: (command) => command.argument('<queue>').action(unpush),
     },
     migrate: {
       description:

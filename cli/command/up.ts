@@ -165,6 +165,7 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     neverDrop: options.neverDrop,
     minFreeBytes: options.minFreeDisk,
     maxMemoryBytes: options.maxMemory,
+    allowPush: options.allowPush,
     strict: options.strict,
     name,
     zone: options.zone,

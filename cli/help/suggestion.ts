@@ -23,7 +23,7 @@ const meant: Readonly<Record<string, string[]>> = {
   'group list': ['consumer', 'consumers'],
   'group delete': ['groups delete', 'groups remove'],
   'queue list': ['queues'],
-  'queue send': ['enqueue', 'push', 'queue add', 'queue pub', 'queue publish', 'queue push', 'send'],
+  'queue send': ['enqueue', 'push', 'queue add', 'queue pub', 'queue publish', 'send'],
   'queue receive': ['dequeue', 'get', 'pop', 'queue get', 'queue pop', 'receive'],
   'queue ack': ['ack', 'queue done'],
   'queue browse': ['peek', 'queue peek'],

@@ -6,6 +6,7 @@ import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { matchText } from '../exchange/show.ts'
 import { peerText, table, tell, write, writeJson } from '../output.ts'
 import { withExistingQueue } from './open.ts'
+import { pushRows } from './push.ts'
 import { changeRules } from './rules.ts'
 import { orderOf, settingRows } from './settings.ts'
 
@@ -42,7 +43,9 @@ export function queueTable(queues: readonly Omit<QueueSummary, 'members'>[]): st
 export async function show(name: string, options: PlaceOptions): Promise<void> {
   await withExistingQueue(name, options, async (queue, { peer }) => {
     const [stats, rules, bindings] = [await queue.stats(), await changeRules(queue, {}), await bindingsOf(peer, name)]
-    if (options.json) return writeJson({ ...stats, rules, bindings })
+    // A peer of an earlier release lacks this route.
+    const push = await queue.pushStatus().catch(expecting('ApiFailed'))
+    if (options.json) return writeJson({ ...stats, rules, bindings, push })
     const { oldestAgeMs, consumers = [] } = (await inventoryOf(peer, options.namespace)).get(name) ?? {}
     const rows = [
       ['ready', String(stats.ready)],
@@ -51,6 +54,7 @@ export async function show(name: string, options: PlaceOptions): Promise<void> {
       ['dead', String(stats.dead)],
       ...(oldestAgeMs === undefined ? [] : [['oldest', durationText(oldestAgeMs)]]),
       ...consumers.map((each) => ['consumer', consumerText(each, peerText({ id: each.peer }))]),
+      ...pushRows(push),
       ...settingRows({ ...stats.settings, ...rules }),
       ...bindings.map((binding) => [`bound to ${binding.exchange}`, matchText(binding) || '-']),
     ]

@@ -28,6 +28,7 @@ export interface UpOptions extends PlaceOptions {
   minFreeDisk?: number
   maxMemory?: number
   strict?: boolean
+  allowPush?: string[]
   definitions?: string
   monitor?: string
   serve?: ListenerOptions[]
@@ -216,6 +217,11 @@ function addAccessOptions(command: Command): void {
 function addProtocolOptions(command: Command): void {
   command
     .option('--definitions <file>', definitionsDescription)
+    .option(
+      '--allow-push <host>',
+      "an HTTP endpoint that this peer may call for `queue push` and SNS: a host name, `*.example.org`, `*` for any public host, an IP address, a range such as 10.0.0.0/8, or `loopback`, each with an optional `:PORT`. If a host's address is not public, allow that address too (repeatable, default: none)",
+      each,
+    )
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
     .option(
       '--kafka-advertise <host[:port]>',

@@ -19,6 +19,7 @@ import { membersLimits } from './limits/members.ts'
 import { mqttLimits } from './limits/mqtt.ts'
 import { presenceLimits } from './limits/presence.ts'
 import { pulsarLimits } from './limits/pulsar.ts'
+import { pushLimits } from './limits/push.ts'
 import { queueLimits } from './limits/queue.ts'
 import { relayLimits } from './limits/relay.ts'
 import { retiredLimits } from './limits/retired.ts'
@@ -44,6 +45,7 @@ export const limits = {
   ...syncLimits,
   ...groupLimits,
   ...queueLimits,
+  ...pushLimits,
   ...commitLimits,
   ...membersLimits,
   ...secretLimits,

@@ -174,6 +174,29 @@ export interface WideArea {
   probe(address: Multiaddr, signal: AbortSignal): Promise<void>
 }
 
+export interface WebRequest {
+  url: URL
+  /** The addresses of the URL's host. The request goes to one of them, without another lookup. */
+  addresses: readonly string[]
+  headers: Readonly<Record<string, string>>
+  body: Uint8Array
+  signal: AbortSignal
+}
+
+export interface WebAnswer {
+  status: number
+  retryAfter?: string | undefined
+}
+
+/** Outgoing HTTP. Failed calls reject with Node's error codes, or with the reason of the signal. */
+export interface Web {
+  resolve(host: string): Promise<string[]>
+  /** Follows no redirect. Once the status has arrived, resolves even if the body is cut off or never ends. */
+  post(request: WebRequest): Promise<WebAnswer>
+  /** Ends all requests and connections. */
+  close(): void
+}
+
 /** Collects metrics. Its methods are called once per batch, and never once per record. */
 export interface Meter {
   /**
@@ -219,6 +242,8 @@ export interface Ports<C extends Timers = Clock> {
   network(prologue: Uint8Array, connectionsMax?: number): NetworkParts
   /** Without this port, the peer neither uses nor offers relays. */
   wideArea?: WideArea
+  /** Without this port, the peer pushes no queue. */
+  web?: Web
   log: Record<'info' | 'warn', (fields: object, message: string) => void>
   /** Warns an application that may read neither the events nor the log. */
   warn?: ((message: string) => void) | undefined

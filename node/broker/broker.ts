@@ -80,6 +80,7 @@ export class Broker {
   readonly inventory: BrokerParts['inventory']
   readonly parameters: BrokerParts['parameters']
   readonly endpoints: Endpoints
+  readonly pushes: BrokerParts['pushes']
   /** One function for each served protocol, which describes it for `status()`. See `gateway/served.ts`. */
   readonly serving: Set<() => ServedProtocol> = new Set()
   readonly #parts: DefinitionParts
@@ -106,6 +107,7 @@ export class Broker {
     this.inventory = parts.inventory
     this.parameters = parts.parameters
     this.endpoints = parts.endpoints
+    this.pushes = parts.pushes
     this.#parts = parts
     this.#rerouting = new Rerouting(parts.view)
   }

@@ -9,6 +9,7 @@ import type { View } from '../cluster/registry/view.ts'
 import type { Commits } from '../messaging/commit/commits.ts'
 import type { Groups } from '../messaging/group/groups.ts'
 import type { Logs } from '../messaging/log-api/logs.ts'
+import type { Pushes } from '../messaging/push/pushes.ts'
 import type { HeldSends } from '../messaging/queue/held-sends.ts'
 import type { Policies } from '../messaging/queue/policies.ts'
 import type { Queues } from '../messaging/queue/queues.ts'
@@ -46,6 +47,7 @@ export interface BrokerParts {
   readonly groups: Groups
   readonly queues: Queues
   readonly policies: Policies
+  readonly pushes: Pushes
   readonly temporary: TemporaryQueues
   readonly routing: Routing
   readonly subjects: Subjects

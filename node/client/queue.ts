@@ -12,6 +12,9 @@ import type {
   GroupEvent,
   Message,
   MigrateOptions,
+  Push,
+  PushOptions,
+  PushStatus,
   QueueOptions,
   QueueRules,
   QueueRulesChange,
@@ -32,6 +35,7 @@ import { apiErrors } from '../gateway/http/failures.ts'
 import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
 import { queueGroup } from '../messaging/group/settings.ts'
+import { checkPush } from '../messaging/push/settings.ts'
 import { notReceived } from '../messaging/queue/classic/browse.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
 import { tooLong } from '../messaging/queue/intake.ts'
@@ -301,6 +305,19 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
 
   unbind(exchange: string, options?: BindOptions): Promise<void> {
     return bind(this.#parts.owner, 'unbind', { to: 'queue', name: this.name }, exchange, options)
+  }
+
+  async push(url: string, options: PushOptions = {}): Promise<Push> {
+    checkPush(url, options)
+    return this.#ask('POST /v1/queue/push', { ...this.#ref, url, push: options })
+  }
+
+  async pushStatus(): Promise<PushStatus | undefined> {
+    return (await this.#parts.owner.ask('GET /v1/queue/push', { queue: this.name })).push
+  }
+
+  async stopPush(): Promise<boolean> {
+    return (await this.#parts.owner.ask('POST /v1/queue/unpush', { queue: this.name })).stopped
   }
 
   byReceipt(receipt: string): Settling {

@@ -85,6 +85,7 @@ class Cluster implements DevCluster {
       mesh,
       strict,
       discover: false,
+      allowPush: ['loopback', ...(options.allowPush ?? [])],
       expectPeers: peers,
       syncEveryMs: this.#temporary ? 60_000 : undefined,
     }

@@ -24,6 +24,8 @@ export interface DevOptions {
   definitions?: unknown
   /** See `PeerOptions.strict`. */
   strict?: boolean | undefined
+  /** Further endpoints that the peers may call, besides loopback. See `PeerOptions.allowPush`. */
+  allowPush?: readonly string[] | undefined
   /** The faults that strike by themselves. With an empty list, faults come only from `inject`. */
   chaos?: readonly Fault[] | undefined
   /** Decides on which occasions the faults strike. Default: 1. */
@@ -47,6 +49,7 @@ const devOptions = z.strictObject({
   advertise: text,
   data: text,
   strict: flag,
+  allowPush: z.array(z.string()).optional().describe('takes a list of hosts or addresses'),
   definitions: z.unknown().optional(),
   token: text,
   chaos: z

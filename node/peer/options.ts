@@ -9,6 +9,7 @@ import { parseTopic } from '../base/wire/topic.ts'
 import { decodeLinkInvite } from '../broker/link/entries.ts'
 import { decodeInvite, type Invite } from '../cluster/invite.ts'
 import { type Credentials, credentialsOf } from '../cluster/secret/credentials.ts'
+import { ruleOf } from '../messaging/push/destinations.ts'
 import { addressOf, isLoopback, machineOf, withoutPeerId } from '../network/host/address.ts'
 import { type DnsName, parseDnsName } from '../network/host/dns-discovery.ts'
 
@@ -106,6 +107,12 @@ export interface PeerOptions {
   maxMemoryBytes?: number
   /** If true, the served protocols refuse the options that they would accept without effect. Default: false. */
   strict?: boolean
+  /**
+   * The HTTP endpoints that this peer may call for `Queue.push` and SNS. Default: none. An entry is a host name,
+   * `*.example.org`, `*` for any public host, an IP address, a range such as `10.0.0.0/8`, or `loopback`, and can end
+   * with `:PORT`. If a host name resolves to an address that is not public, list that address too.
+   */
+  allowPush?: string[]
   /** Topics that this peer stores even without a subscription. */
   carry?: string[]
   /** The display name of this peer, up to 64 bytes. Default: the host name. */
@@ -222,6 +229,7 @@ const shape = z.strictObject({
   minFreeBytes: z.int().min(0).optional().describe('takes a whole number of bytes'),
   maxMemoryBytes: z.int().min(1).optional().describe('takes a whole number of bytes above 0'),
   carry: list('topics'),
+  allowPush: list('hosts or addresses'),
   name: label,
   zone: label,
   role: z.enum(['peer', 'guest']).default('peer').describe("takes 'peer' or 'guest'"),
@@ -257,6 +265,8 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   for (const invite of rest.link) decodeLinkInvite(invite)
   if (rest.link.length > 0 && rest.data === null && rest.join.length === 0)
     throw invalidOption('link', 'needs a data directory, which keeps the key of the site and its unsent messages')
+  for (const text of rest.allowPush.filter((each) => ruleOf(each) === undefined))
+    throw invalidOption('allowPush', `has ${shown(text)}, which is not a host name, an IP address, a range or loopback`)
 
   const joined = openJoins(rest.join, mesh)
   const exposed = listen.find((address) => !isLoopback(address))

@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type { PeerOptions } from '../../node/index.ts'
 import type { LinkQuality } from '../world/network.ts'
+import type { SimulatedEndpoint } from '../world/web.ts'
 import { World } from '../world/world.ts'
 import { SimulatedWorld } from './world.ts'
 
@@ -9,7 +10,15 @@ import { SimulatedWorld } from './world.ts'
 export interface SimulatedPeerOptions
   extends Pick<
     PeerOptions,
-    'keep' | 'expectPeers' | 'neverAlone' | 'neverDrop' | 'carry' | 'role' | 'retention' | 'confirmTimeoutMs'
+    | 'keep'
+    | 'allowPush'
+    | 'expectPeers'
+    | 'neverAlone'
+    | 'neverDrop'
+    | 'carry'
+    | 'role'
+    | 'retention'
+    | 'confirmTimeoutMs'
   > {
   /** The peer's name. Default: `p0`, `p1`, … */
   name?: string
@@ -32,6 +41,8 @@ export interface SimulateOptions<N extends number> {
   seed?: number | string
   /** The quality of each link, in each direction. Default: 5 ms delay, up to 20 ms jitter, 10 MB/s. */
   network?: Partial<LinkQuality>
+  /** The HTTP servers for `Queue.push`, by host name. A peer without its own `allowPush` may call all of them. */
+  endpoints?: Readonly<Record<string, SimulatedEndpoint>>
   /** The simulation rejects after this much virtual time, in ms. Default: 600,000. */
   limitMs?: number
 }
@@ -55,12 +66,12 @@ export function simulate<R, const N extends number = 3>(
 }
 
 async function runStory<R, N extends number>(
-  { peers = 3 as N, seed = 1, network = {}, limitMs = 600_000 }: SimulateOptions<N>,
+  { peers = 3 as N, seed = 1, network = {}, endpoints, limitMs = 600_000 }: SimulateOptions<N>,
   story: (world: SimulatedWorld<N>) => Promise<R>,
 ): Promise<R> {
   const wished = typeof peers === 'number' ? Array.from({ length: peers }, () => ({})) : peers
   if (wished.length < 1) throw new RangeError('a simulation takes at least one peer')
-  const world = new World({ seed, quality: network })
+  const world = new World({ seed, quality: network, endpoints })
   return world.run(async () => {
     const { promise: failed, reject: fail } = Promise.withResolvers<never>()
     const tooLong = () =>

@@ -14,6 +14,7 @@ import { SimDisk } from './disk.ts'
 import { Rng } from './random.ts'
 import { damaged, type StateDamage, type StateRow, type Undo, undosMax } from './state.ts'
 import { type Actor, epoch } from './time.ts'
+import { simulatedWeb } from './web.ts'
 import type { World } from './world.ts'
 
 export interface SimPeerOptions extends Omit<PeerOptions, 'data' | 'listen' | 'join'> {
@@ -162,6 +163,7 @@ export class SimPeer {
     } = this.options
     const peer = await this.world.time.as(run, () =>
       createPeerOn(this.#ports(run), {
+        allowPush: Object.keys(this.world.endpoints),
         ...rest,
         ...(isNamed && { name: this.name }),
         data: ephemeral ? null : this.name,
@@ -262,6 +264,7 @@ export class SimPeer {
         ...(process.env.DEBUG === undefined ? { logger: silent } : {}),
       }),
       ...(this.world.network.behindRouters.size > 0 && { wideArea: this.#wideArea(run) }),
+      web: simulatedWeb(this.world.time, this.world.endpoints, this.name),
       log: { info: () => undefined, warn: (details: unknown) => this.#onWarning(run, details) },
       isBusy: () => this.world.strain.pauses !== undefined,
       tracer: { arrived: (batch) => this.onBatch?.(batch) },

@@ -13,11 +13,13 @@ import { rememberVerdicts } from './signatures.ts'
 import { nextTurn, VirtualTime } from './time.ts'
 import { replaceImportedTimers } from './timers.ts'
 import { Trace } from './trace.ts'
+import type { Endpoints } from './web.ts'
 
 export interface WorldOptions {
   seed: number | string
   quality?: Partial<LinkQuality>
   strain?: Strain
+  endpoints?: Endpoints | undefined
 }
 
 /**
@@ -36,12 +38,14 @@ export class World {
   readonly trace = new Trace()
   readonly seed: number | string
   readonly strain: Strain
+  readonly endpoints: Endpoints
   steps = 0
   /** Called with the errors of timer callbacks and background tasks. Without this handler, they end the run. */
   onError: ((error: unknown) => void) | undefined
   #failure: unknown
 
-  constructor({ seed, quality = {}, strain = {} }: WorldOptions) {
+  constructor({ seed, quality = {}, strain = {}, endpoints = {} }: WorldOptions) {
+    this.endpoints = endpoints
     this.seed = seed
     this.strain = strain
     this.random = new Rng(`${seed}/world`)

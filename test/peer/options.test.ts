@@ -32,6 +32,7 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     temporary: false,
     strict: false,
     carry: [],
+    allowPush: [],
     role: 'peer',
     discover: true,
     confirmTimeoutMs: 30_000,

@@ -4,6 +4,7 @@ import type { InventoryConsumer, InventoryQueue, InventorySession, InventorySubs
 import { commandText } from '../wire/shell.ts'
 import type { Facts } from './facts.ts'
 import { durationText, type Finding, many, peerText, risk, wrong } from './finding.ts'
+import { pushFindings } from './push.ts'
 
 type Named = { namespace: string; name: string }
 type HoldersOf = (consumers: readonly InventoryConsumer[]) => string
@@ -24,6 +25,7 @@ export function backlogFindings({ inventory, stuckMs = limits.stuckMs }: Facts):
   const oldestFirst = <T extends { oldestAgeMs: number | undefined }>(items: readonly T[]) =>
     items.filter(isOld).sort((a, b) => (b.oldestAgeMs ?? 0) - (a.oldestAgeMs ?? 0))
   return capped([
+    ...queues.flatMap(pushFindings),
     ...oldestFirst(queues).flatMap((queue) => stuckQueue(queue, holdersOf)),
     ...queues.flatMap(lengthFindings),
     ...queues.flatMap(deadLetterFindings),
@@ -76,6 +78,7 @@ function stuckQueue(queue: InventoryQueue, holdersOf: HoldersOf): Finding[] {
   if (queue.holdsDeadLetters && consumers.length === 0) return []
   if (queue.isPaused)
     return [risk('queue-paused', `${has}, and is paused.`, `Run ${commandText('queue resume', [storedName])}.`)]
+  if (queue.push !== undefined && queue.push.state !== 'active') return []
   if (rates.acknowledged > 0) {
     if (rates.stored <= 1.1 * rates.acknowledged) return []
     const says = `${has}. It gets ${rates.stored} messages a second, and its consumers finish ${rates.acknowledged}.`

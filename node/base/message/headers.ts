@@ -47,6 +47,9 @@ export function retainedIn(headers: Readonly<Record<string, string>>): Retained 
 /** The sequence number of a message that an SQS client has sent to a FIFO queue. */
 export const fifoSequenceHeader = 'grapevine-sqs-sequence'
 
+/** On a message for an HTTP subscription of SNS: its type or `Raw`, a space, and its message id. */
+export const snsHeader = 'grapevine-sns'
+
 /** The prefix of the deduplication ids that an atomic commit gives to its messages. */
 export const commitDedupPrefix = 'grapevine-commit-'
 

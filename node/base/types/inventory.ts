@@ -1,5 +1,6 @@
 /** The public types for the inventory. A count is undefined if no peer that stores the object has answered. */
 import type { PeerId } from './common.ts'
+import type { PushStatus } from './push.ts'
 import type { SchemaSummary } from './schema.ts'
 
 /** The options of `peer.inventory()`. */
@@ -79,6 +80,8 @@ export interface InventoryQueue extends InventoryItem {
   isOffline: boolean
   /** The queue's limit on ready messages, if it has one. */
   maxLength: number | undefined
+  /** Set if the queue is delivered to an HTTP endpoint. */
+  push?: PushStatus
   rates: InventoryRates
   consumers: InventoryConsumer[]
 }

@@ -2,6 +2,7 @@
 import type { CodecName, Headers, TopicName } from './common.ts'
 import type { BindOptions } from './exchange.ts'
 import type { ConsumeOptions, GroupEvent, GroupRecord, GroupSettings, GroupSummary } from './group.ts'
+import type { Push, PushOptions, PushStatus } from './push.ts'
 import type { Message, Receipt } from './topic.ts'
 
 /**
@@ -293,4 +294,13 @@ export interface Queue<T> {
   bind(exchange: string, options?: BindOptions): Promise<void>
   /** Removes the binding that was created with the same options, if that binding exists. */
   unbind(exchange: string, options?: BindOptions): Promise<void>
+  /**
+   * Makes the cluster deliver this queue to an HTTP endpoint, until `stopPush`. Replaces the queue's present push. Only
+   * peers whose `allowPush` lists the endpoint call it. Rejects with `InvalidOption`.
+   */
+  push(url: string, options?: PushOptions): Promise<Push>
+  /** Asks the running peers about the queue's push. Resolves with undefined if the queue has no push. */
+  pushStatus(): Promise<PushStatus | undefined>
+  /** Ends the push. Open requests still finish, and waiting messages stay. Resolves with false if there was no push. */
+  stopPush(): Promise<boolean>
 }

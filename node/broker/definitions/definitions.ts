@@ -10,6 +10,7 @@ import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { namespaceKinds, userKinds } from './access.ts'
 import { Conflict, conflict, type Defined, type DefinitionParts, type Kind, type Lookup } from './kind.ts'
 import { logKinds } from './logs.ts'
+import { pushKinds } from './pushes.ts'
 import { queueKinds } from './queues.ts'
 import { routingKinds } from './routing.ts'
 import { schemaKinds } from './schemas.ts'
@@ -27,7 +28,7 @@ interface Step {
 async function kindsOf(parts: DefinitionParts): Promise<Record<string, Kind>> {
   await parts.users.accounts.ready()
   await parts.view.refresh()
-  const all = [namespaceKinds, queueKinds, routingKinds, logKinds, schemaKinds, userKinds]
+  const all = [namespaceKinds, queueKinds, pushKinds, routingKinds, logKinds, schemaKinds, userKinds]
   return Object.assign({}, ...all.map((kinds) => kinds(parts)))
 }
 

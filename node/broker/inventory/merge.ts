@@ -109,11 +109,12 @@ export class Merger {
     const { queues, logs, placement, members } = this.#parts
     const { catalog } = queues.rules
     const list = this.#list
-    const [rows, temporary, consumers, flows] = await Promise.all([
+    const [rows, temporary, consumers, flows, pushes] = await Promise.all([
       list('queues'),
       list('temporaryQueues'),
       list('queueConsumers'),
       list('flows'),
+      this.#parts.pushes.statuses(),
     ])
     const [byName, consumersOf] = [Map.groupBy(rows, ({ name }) => name), Map.groupBy(consumers, ({ queue }) => queue)]
     const flowsOf = Map.groupBy(flows, ({ kind, name }) => kind === 'queue' && name)
@@ -153,6 +154,7 @@ export class Merger {
           isOffline: log !== undefined && row === undefined && logs.isOffline(log.topic),
           maxLength: row?.maxLength ?? (catalog.rulesOf(name)?.maxLength || undefined),
           copies: this.#copiesOf(log?.topic ?? name),
+          ...(pushes.has(name) && { push: pushes.get(name) }),
           ...usageOf(name, inFlight),
         }
       })

@@ -14,7 +14,7 @@ import type { Row } from './rows.ts'
 export interface InventoryParts
   extends ConnectionsOptions,
     Omit<ContentParts, 'users' | 'policies'>,
-    Pick<BrokerParts, 'connections' | 'subjects' | 'tenancy'> {
+    Pick<BrokerParts, 'connections' | 'pushes' | 'subjects' | 'tenancy'> {
   readonly members: Members
   readonly presence: Presence
   readonly entries: Registry

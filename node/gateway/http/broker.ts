@@ -41,7 +41,13 @@ import { hasWildcard } from '../../base/wire/topic.ts'
 import type { Broker as LocalBroker } from '../../broker/broker.ts'
 import type { LogChange, LogKeeping } from '../../messaging/log/access/settings.ts'
 import type { InternalReadOptions } from '../../messaging/log-api/log.ts'
-import { type Bindings, browseMax, type PublicQueue, type QueuePart } from '../../messaging/queue/queue.ts'
+import {
+  type Bindings,
+  browseMax,
+  type PublicQueue,
+  type QueuePart,
+  type QueuePushes,
+} from '../../messaging/queue/queue.ts'
 import type { SubscriptionSummary } from '../../messaging/topic/cursor-overview.ts'
 import type { Outcomes } from '../../messaging/topic/sender.ts'
 import type { InternalSubscribeOptions } from '../../messaging/topic/topic.ts'
@@ -103,6 +109,8 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
    */
   hasRoom(): Promise<boolean>
   stepMigration: PublicQueue<T>['stepMigration']
+  /** `user` has an effect only if the peer runs in this process. */
+  push: PublicQueue<T>['push']
   /**
    * Like `stats`, but omits the number of dead letters, because counting them would open the dead-letter queue. This
    * method exists only if the peer runs in this process.
@@ -171,6 +179,8 @@ export interface ApiBroker {
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   /** Binds queues to exchanges. The queues are not opened, so the caller need not know their settings. */
   readonly bindings: Bindings
+  /** Like `bindings`, these calls do not open the queue. */
+  readonly pushes: Pick<QueuePushes, 'status' | 'stop'>
   /** The schedule ends when `user` may no longer send the message. */
   addSchedule(message: AddressedMessage, schedule: Schedule, user: string | undefined): Promise<string>
   /** Whether a dead-letter topic exists. Looking into a missing one would create a queue. */
@@ -230,6 +240,10 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     bindings: local.bindings ?? {
       bind: (name, ...binding) => peer.queue(name).bind(...binding),
       unbind: (name, ...binding) => peer.queue(name).unbind(...binding),
+    },
+    pushes: local.broker?.pushes ?? {
+      status: (name) => peer.queue(name).pushStatus(),
+      stop: (name) => peer.queue(name).stopPush(),
     },
     addSchedule: (...given) => (peer.schedules as { add: ApiBroker['addSchedule'] }).add(...given),
     hasDeadLetters: async (on) => {

@@ -1,5 +1,5 @@
 /** Who has sent a request to the HTTP API, and what that caller may do. It always reflects the current permissions. */
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { withoutProvenance } from '../../base/message/headers.ts'
 import type { TopicName } from '../../base/types.ts'
@@ -94,6 +94,17 @@ export class Caller implements Permit {
     const level = typeof need === 'string' ? need : 'login'
     if (!this.has(level)) throw this.#refusal(`this request needs ${lacks[level]}`)
     if (typeof need !== 'string' && !this.has('administrator')) need(fieldsOf(input), this)
+  }
+
+  /** Like `check`, for a part of an answer. */
+  meets(need: Need, input: unknown): boolean {
+    try {
+      this.check(need, input)
+      return true
+    } catch (error) {
+      if (isError(error, 'ApiFailed')) return false
+      throw error
+    }
   }
 
   has(level: Level): boolean {

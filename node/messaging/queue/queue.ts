@@ -16,6 +16,9 @@ import type {
   Message,
   MigrateOptions,
   PeerId,
+  Push,
+  PushOptions,
+  PushStatus,
   Queue,
   QueueRules,
   QueueRulesChange,
@@ -60,7 +63,8 @@ import {
   type RedriveOptions,
 } from './settings.ts'
 
-export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'heldSends' | 'view'> {
+export interface QueueParts
+  extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'heldSends' | 'view' | 'pushes'> {
   name: TopicName
   codec: Codec
   engines: Pick<Engines, 'moveListeners' | 'pending' | 'migrate' | 'senderTo'>
@@ -87,6 +91,15 @@ export interface QueueParts extends Pick<QueuesOptions, 'topics' | 'clock' | 'bi
 export interface Bindings {
   bind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
   unbind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
+}
+
+/** Delivers queues to HTTP endpoints. Like `Bindings`, this interface avoids an import cycle. */
+export interface QueuePushes {
+  /** Throws `InvalidOption`. */
+  check(url: string, options: PushOptions): void
+  push(queue: TopicName, url: string, options: PushOptions, user?: string): Promise<Push>
+  status(queue: TopicName): Promise<PushStatus | undefined>
+  stop(queue: TopicName): Promise<boolean>
 }
 
 const receiptChars = 100
@@ -490,6 +503,23 @@ export class PublicQueue<T> implements Queue<T> {
 
   unbind(exchange: string, options?: BindOptions): Promise<void> {
     return this.#parts.bindings.unbind(this.name, exchange, options)
+  }
+
+  /** The push waits while `user` may not read the queue. */
+  async push(url: string, options: PushOptions = {}, user?: string): Promise<Push> {
+    const pushes = this.#parts.pushes()
+    pushes.check(url, options)
+    // Open the queue first, or the push would create it with the default settings.
+    await this.#use((backend) => backend.open())
+    return pushes.push(this.name, url, options, user)
+  }
+
+  pushStatus(): Promise<PushStatus | undefined> {
+    return this.#parts.pushes().status(this.name)
+  }
+
+  stopPush(): Promise<boolean> {
+    return this.#parts.pushes().stop(this.name)
   }
 }
 

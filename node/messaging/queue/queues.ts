@@ -29,7 +29,7 @@ import { Receiver } from './classic/receiver.ts'
 import { Engines } from './engines.ts'
 import { attributesOf } from './headers.ts'
 import type { HeldSends } from './held-sends.ts'
-import { type Bindings, browseMax, PublicQueue } from './queue.ts'
+import { type Bindings, browseMax, PublicQueue, type QueuePushes } from './queue.ts'
 import { isFrom, type RedriveParts, redrive } from './redrive.ts'
 import { RuleKeeping, type RuleKeepingOptions } from './rule-keeping.ts'
 import { backoffMsOf, groupSettingsOf, noRules, type Rules } from './rules.ts'
@@ -41,6 +41,7 @@ export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   heldSends: HeldSends
   isTemporary(name: string): boolean
   logEngine(): LogEngine
+  pushes(): QueuePushes
 }
 
 interface Opening {
@@ -289,6 +290,7 @@ export class Queues {
       rules: this.rules,
       heldSends: this.#options.heldSends,
       view: this.#options.view,
+      pushes: this.#options.pushes,
       original: this.#original,
       engines,
       isFifo: wanted.isFifo,

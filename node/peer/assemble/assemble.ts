@@ -27,6 +27,7 @@ import { watchDisk } from './disk-needs.ts'
 import { assembleForwarding } from './forwarding.ts'
 import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
+import { assemblePushes } from './pushes.ts'
 import { noteFacts } from './registry-entries.ts'
 
 /** How long the events from the peer's start are buffered for the application's first listener. */
@@ -113,7 +114,9 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   const namespaces = new MeshNamespaces({ ...modules, users, tell })
   const hasNamespace = (name: string) => namespaces.has(name)
   const parameters = new Parameters(entries, users.accounts, view)
+  const pushes = assemblePushes(assembly, modules, users)
   const inventory = new Inventory({
+    pushes,
     ...modules,
     me: host.id,
     clock,
@@ -136,7 +139,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   onClose(() => pressure.close())
   const administration = { pressure, parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
   const forwarding = () => modulesOf(assembly)
-  const parts = { ...modules, ...administration, clock, random, endpoints, events, latestOutageAt, forwarding }
+  const parts = { ...modules, ...administration, pushes, clock, random, endpoints, events, latestOutageAt, forwarding }
   const scheduler = new Scheduler({
     parts,
     registry: entries,
@@ -151,6 +154,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     mesh,
     membership,
     broker,
+    pushes,
     scheduler,
     application,
     namespaces,
@@ -191,6 +195,7 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   modules.commits.start()
   modules.scheduler.start()
   queues.rules.start()
+  modules.pushes.start()
   for (const topic of options.carry) {
     // `FolderInvalid` means that this topic's directory holds another topic's records. That is reported as an event,
     // and must not prevent the other topics from starting.

@@ -31,6 +31,7 @@ import type { Groups } from '../../messaging/group/groups.ts'
 import type { Pulses } from '../../messaging/group/membership/pulses.ts'
 import type { PatternGroups } from '../../messaging/group/pattern/pattern-groups.ts'
 import type { Logs } from '../../messaging/log-api/logs.ts'
+import type { Pushes } from '../../messaging/push/pushes.ts'
 import type { HeldSends } from '../../messaging/queue/held-sends.ts'
 import type { Policies } from '../../messaging/queue/policies.ts'
 import type { Queues } from '../../messaging/queue/queues.ts'
@@ -130,6 +131,7 @@ export interface Modules extends NetworkModules, MessagingModules {
   membership: Membership
   broker: Broker
   scheduler: Scheduler
+  pushes: Pushes
   application: Application
   namespaces: Namespaces
   tenants: Tenants

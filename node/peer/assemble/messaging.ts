@@ -177,6 +177,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     ...shared,
     heldSends,
     logEngine: () => logs.queues,
+    pushes: () => modulesOf(assembly).pushes,
     groups,
     registry: entries,
     race,

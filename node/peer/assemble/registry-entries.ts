@@ -15,6 +15,7 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   modules?.subjects.onEntry(entry)
   modules?.temporary.onEntry(entry)
   modules?.queues.rules.onEntry(entry)
+  modules?.pushes.onEntry(entry)
   if (modules?.policies.onEntry(entry)) {
     modules.queues.rules.onPolicies()
     modules.temporary.onPolicies()

@@ -48,7 +48,7 @@ export function inputOf(route, name, names = {}) {
       schedule: { delayMs: 1 },
       options: { deadLetter },
     },
-    ...{ change: { delayMs: 1 }, ...names },
+    ...{ url: 'http://127.0.0.1/', change: { delayMs: 1 }, ...names },
     ...(route.endsWith('exchange/declare') && { options: { type: 'fanout' } }),
     ...(route.includes('/exchange/') && { to: 'queue' }),
     ...(route.endsWith('/seek') && { to: 'earliest' }),
@@ -121,7 +121,7 @@ export const tables = {
     refusal: /^403/,
     open: list(`GET /v1/status, GET /v1/topics, GET /v1/inventory, GET /v1/openapi.json, POST /v1/link,
       POST /v1/session, POST /v1/session/end, GET /v1/whoami, GET /v1/history, GET /v1/logs/status,
-      GET /v1/queue/rules, GET /healthz, GET /readyz, GET /readyz/consumers, GET /v1/namespaces, GET /v1/schemas,
+      GET /v1/queue/rules, GET /v1/queue/push, GET /healthz, GET /readyz, GET /readyz/consumers, GET /v1/namespaces, GET /v1/schemas,
       POST /v1/schema/get, POST /v1/schema/by-id, POST /v1/schema/check, POST /v1/schema/decode,
       POST /v1/topic/settings, GET /v1/subscriptions, GET /v1/groups, GET /v1/queues,
       POST /v1/queue/stats, GET /v1/exchanges, GET /v1/subject/subscribers,
@@ -138,8 +138,8 @@ export const tables = {
   SNS: amazon(
     'sns',
     snsActions,
-    `GetSubscriptionAttributes, GetTopicAttributes, ListSubscriptions, ListSubscriptionsByTopic,
-      ListTagsForResource, ListTopics`,
+    `GetSubscriptionAttributes, GetTopicAttributes, ListSubscriptions,
+      ListSubscriptionsByTopic, ListTagsForResource, ListTopics`,
   ),
   Kafka: {
     protocol: 'kafka',

@@ -2,6 +2,9 @@
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
 import type {
+  Push,
+  PushOptions,
+  PushStatus,
   QueueOptions,
   QueueRules,
   QueueRulesChange,
@@ -14,7 +17,7 @@ import type { Failure } from '../failures.ts'
 import type { QueueRecordJson } from '../record-json.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
-import { all, fieldsOf, isEmpty, onQueue, type Rule, sendsTo } from './need.ts'
+import { all, fieldsOf, isEmpty, on, onQueue, type Rule, sendsTo } from './need.ts'
 
 const options = given<Omit<QueueOptions, 'codec'>>()
 const queueRef = z.strictObject({ queue: z.string(), options })
@@ -80,6 +83,9 @@ const routesDeadLetters: Rule = ({ queue, change }, permit) => {
   permit.require('write', exchange)
   if (typeof route === 'string') permit.requireRoute('write', exchange, route)
 }
+
+/** A push reads the queue, and with its secret a user could forge the queue's messages. */
+export const setsPush: Rule = all(on('read', 'queue'), on('write', 'queue'), on('configure', 'queue'))
 
 export const queueApi = {
   'GET /v1/queues': {
@@ -153,6 +159,25 @@ export const queueApi = {
     needs: onQueue('configure'),
     body: queueRef,
     answers: answer<{ moved: number; isDone: boolean }>('{ moved, isDone }'),
+  },
+  'POST /v1/queue/push': {
+    summary: 'Makes the cluster deliver a queue to `url`. Needs all three permissions, because it returns the secret.',
+    needs: all(setsPush, onQueue('configure')),
+    body: queueRef.extend({ url: z.string(), push: given<PushOptions>().default({}) }),
+    answers: answer<Push>('Push'),
+  },
+  'GET /v1/queue/push': {
+    summary:
+      'Describes the push of a queue, without its secret. A user who may not set it sees only the origin of `url`.',
+    needs: on('see', 'queue'),
+    query: z.object({ queue: z.string() }),
+    answers: answer<{ push?: PushStatus | undefined }>('{ push }, or {} if the queue has no push'),
+  },
+  'POST /v1/queue/unpush': {
+    summary: 'Ends the push of a queue.',
+    needs: on('configure', 'queue'),
+    body: queueRef.pick({ queue: true }),
+    answers: answer<{ stopped: boolean }>('{ stopped }'),
   },
   'POST /v1/queue/room': {
     summary: 'Reports whether a queue with a length limit and `reject-publish` accepts another message.',

@@ -5,7 +5,7 @@ import { namespaceOf } from '../../../base/wire/namespace.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import { hasLeft } from '../../kit/stalls.ts'
 import type { Served } from '../../served.ts'
-import type { queueApi } from '../api/queue.ts'
+import { type queueApi, setsPush } from '../api/queue.ts'
 import { type ApiBroker, type BrokerRecord, returnUnused } from '../broker.ts'
 import { packReceived } from '../delivery-frame.ts'
 import { badRequest, type Failure, failureOf } from '../failures.ts'
@@ -80,6 +80,15 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     }),
     'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
     'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
+    'POST /v1/queue/push': ({ body, request }) =>
+      queueOf(body).push(body.url, body.push, request.apiCaller.account?.name),
+    'GET /v1/queue/push': async ({ query, request }) => {
+      const push = await broker.pushes.status(parseTopic(query.queue))
+      return {
+        push: push && !request.apiCaller.meets(setsPush, query) ? { ...push, url: new URL(push.url).origin } : push,
+      }
+    },
+    'POST /v1/queue/unpush': async ({ body }) => ({ stopped: await broker.pushes.stop(parseTopic(body.queue)) }),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
     'POST /v1/queue/mark': async ({ body }) => {
       broker.requireDurable(parseTopic(body.queue))
