@@ -45,6 +45,7 @@ import type { BrokerParts } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
 import { Scope } from './scope.ts'
+import { SnsKeys } from './sns-keys.ts'
 import { type Tenancy, tenantOf } from './tenancy.ts'
 import type { Usage } from './usage.ts'
 import type { MeshUsers } from './users.ts'
@@ -81,6 +82,7 @@ export class Broker {
   readonly parameters: BrokerParts['parameters']
   readonly endpoints: Endpoints
   readonly pushes: BrokerParts['pushes']
+  readonly snsKeys: SnsKeys
   /** One function for each served protocol, which describes it for `status()`. See `gateway/served.ts`. */
   readonly serving: Set<() => ServedProtocol> = new Set()
   readonly #parts: DefinitionParts
@@ -108,6 +110,7 @@ export class Broker {
     this.parameters = parts.parameters
     this.endpoints = parts.endpoints
     this.pushes = parts.pushes
+    this.snsKeys = new SnsKeys(parts.entries, parts.view)
     this.#parts = parts
     this.#rerouting = new Rerouting(parts.view)
   }

@@ -1,4 +1,4 @@
-import { KiB } from './units.ts'
+import { KiB, second } from './units.ts'
 
 /** A request that exceeds one of these limits is refused with an error of SNS. */
 export const snsLimits = {
@@ -21,6 +21,13 @@ export const snsLimits = {
   snsFilterWildcardsMax: 3,
   /** The steps for all filter policies and messages of one request. A step compares one short value. */
   snsFilterStepsMax: 10_000_000,
+  /** The retries of a delivery policy, and the delay before one of them, as at Amazon. */
+  snsRetriesMax: 100,
+  snsRetryDelayMsMax: 3_600 * second,
+  /** How long the peers try to deliver a confirmation, or the rest of an ended subscription's messages. Guess. */
+  snsConfirmationMs: 3_600 * second,
+  /** After that, how long a token can still confirm its subscription, as at Amazon. The subscription then expires. */
+  snsPendingMs: 48 * 3_600 * second,
   /** The tags of a topic, as at Amazon. */
   snsTagsMax: 50,
   /** The topics or subscriptions in one page of a list, as at Amazon. */

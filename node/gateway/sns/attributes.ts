@@ -4,9 +4,10 @@ import { jsonOf } from '../../base/wire/json.ts'
 import type { Broker } from '../contract.ts'
 import type { OptionTable } from '../kit/option-table.ts'
 import { isFifoName, nameInArn } from '../sqs/name.ts'
+import { checkDeliveryPolicy, topicPolicyOf } from './delivery-policy.ts'
 import { invalid } from './error.ts'
 import { filterOf } from './filter.ts'
-import { subscriptionAttributes, topicAttributes } from './options.ts'
+import { httpSubscriptionAttributes, subscriptionAttributes, topicAttributes } from './options.ts'
 import type { Texts } from './wire.ts'
 
 const flags = ['FifoTopic', 'ContentBasedDeduplication', 'RawMessageDelivery']
@@ -40,6 +41,7 @@ function checked(table: OptionTable, given: Texts, unmet: Broker['unmet']): Text
 
 export function checkedForTopic(given: Texts, isFifo: boolean, unmet: Broker['unmet']): Texts {
   const attributes = checked(topicAttributes, given, unmet)
+  checkDeliveryPolicy(attributes.DeliveryPolicy, 'topic')
   if (isFifo) return attributes
   const { FifoTopic: _, ContentBasedDeduplication, FifoThroughputScope, ...others } = attributes
   if (ContentBasedDeduplication === 'true') throw invalid('ContentBasedDeduplication: It is only for FIFO topics.')
@@ -50,10 +52,10 @@ export function checkedForTopic(given: Texts, isFifo: boolean, unmet: Broker['un
 /** `known` has the attributes that stay, because a filter policy must suit its scope. */
 export function checkedForSubscription(
   given: Texts,
-  { known, queue }: { known: Texts; queue: string },
+  { known, queue, isHttp }: { known: Texts; queue: string; isHttp?: boolean },
   unmet: Broker['unmet'],
 ): Texts {
-  const attributes = checked(subscriptionAttributes, given, unmet)
+  const attributes = checked(isHttp ? httpSubscriptionAttributes : subscriptionAttributes, given, unmet)
   const { FilterPolicy, FilterPolicyScope } = { ...known, ...attributes }
   if (FilterPolicy) filterOf(FilterPolicy, FilterPolicyScope === 'MessageBody')
   if (attributes.RedrivePolicy) checkRedrivePolicy(attributes.RedrivePolicy, queue)
@@ -80,7 +82,7 @@ export function agrees(asked: Texts, known: Texts): boolean {
 }
 
 /** The policies that Amazon reports for a new topic. Tools such as Terraform parse them. */
-export function usualPoliciesOf(arn: string, account: string): Texts {
+export function usualPoliciesOf(arn: string, account: string, { DeliveryPolicy }: Texts): Texts {
   const actions = ['GetTopicAttributes', 'SetTopicAttributes', 'AddPermission', 'RemovePermission', 'DeleteTopic']
   const statement = {
     Sid: '__default_statement_ID',
@@ -90,14 +92,8 @@ export function usualPoliciesOf(arn: string, account: string): Texts {
     Resource: arn,
     Condition: { StringEquals: { 'AWS:SourceOwner': account } },
   }
-  const retries = { numRetries: 3, numMaxDelayRetries: 0, numNoDelayRetries: 0, numMinDelayRetries: 0 }
-  const http = {
-    defaultHealthyRetryPolicy: { minDelayTarget: 20, maxDelayTarget: 20, ...retries, backoffFunction: 'linear' },
-    disableSubscriptionOverrides: false,
-    defaultRequestPolicy: { headerContentType: 'text/plain; charset=UTF-8' },
-  }
   return {
     Policy: JSON.stringify({ Version: '2008-10-17', Id: '__default_policy_ID', Statement: [statement] }),
-    EffectiveDeliveryPolicy: JSON.stringify({ http }),
+    EffectiveDeliveryPolicy: JSON.stringify({ http: topicPolicyOf(DeliveryPolicy) }),
   }
 }

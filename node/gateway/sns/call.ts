@@ -5,6 +5,7 @@ import type { Place } from '../sqs/name.ts'
 import type { Tree } from '../sqs/query.ts'
 import type { Queues } from '../sqs/queues.ts'
 import type { RecentAnswers } from '../sqs/recent.ts'
+import type { Signer } from './signer.ts'
 
 export interface PublishedIds {
   MessageId: string
@@ -19,6 +20,7 @@ export interface Call {
   trace: string | undefined
   broker: Broker
   queues: Queues
+  signer: Signer
   /** The messages that this peer has recently published to FIFO topics, by deduplication id. */
   published: RecentAnswers<PublishedIds>
 }

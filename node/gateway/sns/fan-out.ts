@@ -5,8 +5,13 @@ import { isNoQueue } from '../sqs/error.ts'
 import { send } from '../sqs/send.ts'
 import type { Call } from './call.ts'
 import { SnsError, snsErrorOf } from './error.ts'
+import { sendToPush } from './http-queue.ts'
 import type { Notification } from './notification.ts'
-import type { Subscription } from './subscription.ts'
+import { isHttp, type Subscription } from './subscription.ts'
+import { tokenOf } from './token.ts'
+import type { Topic } from './topic.ts'
+
+type Publishing = Call & { topic: Topic }
 
 /** How long publishes fail if a new subscription's queue is unknown. The queue then counts as deleted. Guess. */
 const queueAwaitedMs = 600_000
@@ -17,7 +22,7 @@ const unknownQueue = { code: 'InternalError', message: 'This peer does not know 
  * confirm. One queue's failure does not keep a message from the other queues.
  */
 export async function fanOut(
-  call: Call,
+  call: Publishing,
   subscriptions: readonly Subscription[],
   notifications: readonly Notification[],
 ): Promise<Map<Notification, SnsError>> {
@@ -46,7 +51,7 @@ function isQueueGone({ broker }: Call, { queue, bindings }: Subscription): boole
 }
 
 async function deliver(
-  call: Call,
+  call: Publishing,
   subscription: Subscription,
   notifications: readonly Notification[],
   fail: (notification: Notification, error: unknown) => void,
@@ -60,10 +65,20 @@ async function deliver(
       queue,
       wanted.reduce((sum, { bytes }) => sum + bytes, 0),
     )
+    const sign = wanted[0]?.isSignedFor(subscription) ? await call.signer.open() : undefined
     // All sends begin in one turn, which keeps the order of a batch.
-    const sendOne = async (each: Notification) => send(call, queue, each.outgoingFor(subscription))
+    const sendOne = async (each: Notification) =>
+      isHttp(subscription)
+        ? sendToPush(call, queue, each.httpMessageFor(subscription, sign, unsubscribeTokenOf(call, subscription)))
+        : send(call, queue, each.outgoingFor(subscription, sign))
     await Promise.all(wanted.map((each) => sendOne(each).catch((error) => fail(each, error))))
   } catch (error) {
     for (const each of wanted) fail(each, error)
   }
+}
+
+/** Where requests need a login, an `UnsubscribeURL` needs the subscription's token. */
+function unsubscribeTokenOf({ broker, user, topic }: Publishing, { queue }: Subscription): string | undefined {
+  const secret = user.name === '' ? undefined : broker.pushes.settingsOf(queue)?.secret
+  return secret && tokenOf(topic, secret, 'unsubscribe')
 }

@@ -9,8 +9,8 @@ import { messageAttributesIn } from './message-attributes.ts'
 import { type Texts, textIn } from './wire.ts'
 
 export interface Message {
-  /** The text for queues. With `MessageStructure=json`, it is one part of what the client sent. */
-  readonly body: string
+  /** The text for each protocol. With `MessageStructure=json`, these are parts of what the client sent. */
+  readonly bodies: Texts
   readonly subject: string | undefined
   readonly attributes: MessageAttributes
   readonly groupId: string | undefined
@@ -26,21 +26,23 @@ export function messageIn(input: Tree, topic: Texts, path = ''): Message {
   if (!text) throw invalid('Empty message')
   const subject = textIn(input, 'Subject')
   if (subject !== undefined && !/^\P{Cc}{1,100}$/u.test(subject)) throw invalid('Subject')
-  const body = bodyOf(text, textIn(input, 'MessageStructure'))
+  const bodies = bodiesOf(text, textIn(input, 'MessageStructure'))
   const attributes = messageAttributesIn(input, path)
   const bytes = Buffer.byteLength(text) + sizeOf(attributes)
-  return { body, subject, attributes, bytes, ...idsIn(input, topic, text) }
+  return { bodies, subject, attributes, bytes, ...idsIn(input, topic, text) }
 }
 
-function bodyOf(text: string, structure: string | undefined): string {
-  if (!structure) return text
+function bodiesOf(text: string, structure: string | undefined): Texts {
+  if (!structure) return { sqs: text, http: text, https: text }
   if (structure !== 'json') throw invalid('MessageStructure Reason: The only structure is json')
   const parts = jsonOf(text)
   if (!isObject(parts)) throw invalid('Message Structure - JSON message body failed to parse')
   if (typeof parts.default !== 'string') throw invalid('Message Structure - No default entry in JSON message body')
-  const body = typeof parts.sqs === 'string' ? parts.sqs : parts.default
-  if (body === '') throw invalid('Empty message')
-  return body
+  const usual = parts.default
+  const partOf = (part: unknown) => (typeof part === 'string' ? part : usual)
+  const bodies = { sqs: partOf(parts.sqs), http: partOf(parts.http), https: partOf(parts.https) }
+  if (bodies.sqs === '') throw invalid('Empty message')
+  return bodies
 }
 
 function idsIn(input: Tree, topic: Texts, text: string): Pick<Message, 'groupId' | 'dedupId'> {

@@ -13,7 +13,6 @@ const jsonUpTo = (chars: number) =>
     .string()
     .max(chars)
     .refine((text) => text === '' || jsonOf(text, z.looseObject({})) !== undefined)
-const deliveryPolicy = harmless('It only tunes deliveries over HTTP.', jsonUpTo(2_048))
 
 function feedbackOf(kinds: readonly string[], option: Option): Record<string, Option> {
   const names = ['SuccessFeedbackRoleArn', 'SuccessFeedbackSampleRate', 'FailureFeedbackRoleArn']
@@ -27,7 +26,7 @@ export const topicAttributes = new OptionTable(
     ContentBasedDeduplication: honoured(flag),
     FifoThroughputScope: honoured(z.enum(['Topic', 'MessageGroup']), 'It sets the scope of deduplication ids.'),
     DisplayName: harmless('It only appears in email and SMS.', z.string().max(100)),
-    DeliveryPolicy: deliveryPolicy,
+    DeliveryPolicy: honoured(jsonUpTo(2_048)),
     TracingConfig: harmless('The trace header is always passed on.', z.enum(['PassThrough', 'Active'])),
     ...feedbackOf(
       ['SQS', 'HTTP', 'Lambda', 'Firehose', 'Application'],
@@ -40,25 +39,45 @@ export const topicAttributes = new OptionTable(
       ...unmet('Grapevine does not encrypt stored messages: encrypt the disk instead.', isEmpty),
       shape: short,
     },
-    SignatureVersion: {
-      ...unmet('Notifications are not signed.', (value) => value === '1'),
-      shape: z.enum(['1', '2']),
-    },
+    SignatureVersion: honoured(z.enum(['1', '2']), 'Envelopes for SQS queues are signed only if it is set.'),
   },
 )
 
 export const subscriptionAttributes = new OptionTable(
-  { ...heading, title: 'Subscription attributes' },
+  { ...heading, title: 'Attributes of SQS subscriptions' },
   {
     RawMessageDelivery: honoured(flag),
     FilterPolicy: honoured(z.string()),
     FilterPolicyScope: honoured(z.enum(['MessageAttributes', 'MessageBody'])),
-    DeliveryPolicy: deliveryPolicy,
+    DeliveryPolicy: harmless('It only tunes deliveries over HTTP.', jsonUpTo(2_048)),
     ReplayPolicy: refused('Topics keep no messages.', isOff),
     SubscriptionRoleArn: refused('It is only for Firehose.', isEmpty),
     RedrivePolicy: {
       ...unmet('If a queue does not take a message, the publisher gets an error instead.', isEmpty),
       shape: short,
     },
+  },
+)
+
+export const httpSubscriptionAttributes = new OptionTable(
+  { ...heading, title: 'Attributes of HTTP subscriptions' },
+  {
+    ...subscriptionAttributes.rows,
+    DeliveryPolicy: honoured(jsonUpTo(2_048)),
+    RedrivePolicy: honoured(short, "The queue must exist, in the topic's account."),
+  },
+)
+
+export const deliveryPolicyFields = new OptionTable(
+  { ...heading, title: "Fields of a delivery policy, and a topic's defaults for them" },
+  {
+    healthyRetryPolicy: honoured(z.unknown(), '`geometric` and `exponential` are the same curve.'),
+    requestPolicy: honoured(z.unknown()),
+    throttlePolicy: unmet(
+      'Each peer limits its open requests to an endpoint, but not their rate.',
+      (value) => !Object(value).maxReceivesPerSecond,
+    ),
+    sicklyRetryPolicy: harmless('Amazon has deprecated it.'),
+    guaranteed: harmless('Amazon has deprecated it.'),
   },
 )

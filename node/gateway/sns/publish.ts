@@ -14,7 +14,7 @@ import { fanOut } from './fan-out.ts'
 import { filterWork } from './filter.ts'
 import { type Message, messageIn } from './message.ts'
 import { Notification } from './notification.ts'
-import { subscriptionsOf } from './subscription.ts'
+import { stateOf, subscriptionsOf } from './subscription.ts'
 import { type Topic, topicIn } from './topic.ts'
 import { textIn, treesIn } from './wire.ts'
 
@@ -93,12 +93,14 @@ async function publishAll(
   const failures = new Map<Notification, SnsError>()
   const served = new Set<string>()
   await broker.view.route(async () => {
-    const subscriptions = (await subscriptionsOf(topic)).filter(({ id }) => !served.has(id))
+    const subscriptions = (await subscriptionsOf(topic)).filter(
+      (each) => stateOf(each) === 'confirmed' && !served.has(each.id),
+    )
     for (const { id } of subscriptions) served.add(id)
     // All filters run before the first send, so that a refused request reaches no queue.
     const work = filterWork()
     for (const notification of notifications) notification.choose(subscriptions, work)
-    for (const failure of await fanOut(call, subscriptions, notifications)) failures.set(...failure)
+    for (const failure of await fanOut({ ...call, topic }, subscriptions, notifications)) failures.set(...failure)
   })
   return planned.map(({ ids, dedupKey, notification }) => {
     const failure = notification && failures.get(notification)

@@ -5,6 +5,7 @@
  * - `topic.ts` stores a topic as an exchange, and `subscription.ts` stores a subscription as a binding.
  * - `topic-actions.ts`, `subscription-actions.ts`, `tags.ts` and `publish.ts` have the actions.
  * - `filter.ts` chooses the subscriptions for a message, and `fan-out.ts` sends it to their queues as SQS does.
+ * - `http-actions.ts` and `http-queue.ts` store an HTTP subscription as a queue with a push, and `signer.ts` signs.
  */
 import type { Broker } from '../contract.ts'
 import { parametersIn } from '../sqs/query.ts'
@@ -12,7 +13,9 @@ import type { Queues } from '../sqs/queues.ts'
 import { RecentAnswers } from '../sqs/recent.ts'
 import type { Action, Call } from './call.ts'
 import { SnsError, snsErrorOf } from './error.ts'
+import { confirmSubscription } from './http-actions.ts'
 import { publish, publishBatch } from './publish.ts'
+import { Signer } from './signer.ts'
 import {
   getSubscriptionAttributes,
   listSubscriptions,
@@ -27,6 +30,7 @@ import { answerOf, errorAnswerOf, neededText } from './wire.ts'
 
 export const actions: ReadonlyMap<string, Action> = new Map(
   Object.entries({
+    ConfirmSubscription: confirmSubscription,
     CreateTopic: createTopic,
     DeleteTopic: deleteTopic,
     GetSubscriptionAttributes: getSubscriptionAttributes,
@@ -58,10 +62,14 @@ interface Request extends Pick<Call, 'user' | 'place' | 'trace'> {
 }
 
 export class SnsService {
-  readonly #shared: Pick<Call, 'broker' | 'queues' | 'published'>
+  readonly #shared: Pick<Call, 'broker' | 'queues' | 'published' | 'signer'>
 
   constructor(broker: Broker, queues: Queues) {
-    this.#shared = { broker, queues, published: new RecentAnswers(broker.clock) }
+    this.#shared = { broker, queues, published: new RecentAnswers(broker.clock), signer: new Signer(broker) }
+  }
+
+  certificate(id: string): Promise<string | undefined> {
+    return this.#shared.signer.certificate(id)
   }
 
   /** Resolves with the XML of the result or of the error. */
@@ -91,6 +99,6 @@ export class SnsService {
 }
 
 function unsupported(action: string): SnsError {
-  const sentence = `Grapevine does not support the SNS action ${action.slice(0, 100)}. It serves topics, their tags, and subscriptions of SQS queues.`
+  const sentence = `Grapevine does not support the SNS action ${action.slice(0, 100)}. It serves topics, their tags, and subscriptions of SQS queues and HTTP endpoints.`
   return new SnsError('InvalidAction', sentence)
 }

@@ -1,33 +1,40 @@
 /** Implements the actions that create, list, change and delete subscriptions. */
-import { limits } from '../../base/limits.ts'
 import { expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isNoQueue } from '../sqs/error.ts'
-import { isFifoName, queueInArn } from '../sqs/name.ts'
+import { httpQueuePrefix, isFifoName, queueInArn } from '../sqs/name.ts'
 import { may } from '../sqs/rights.ts'
 import { agrees, checkedForSubscription, subscriptionDefaults } from './attributes.ts'
 import type { Call } from './call.ts'
+import { effectivePolicyOf } from './delivery-policy.ts'
 import { inAttributes, invalid, SnsError } from './error.ts'
+import { changeHttp, subscribeHttp, unsubscribeByToken, unsubscribeHttp } from './http-actions.ts'
 import { pageOf } from './page.ts'
 import {
   addSubscription,
   changeSubscription,
+  checkRoom,
   idOf,
+  isHttp,
+  protocolOf,
   removeSubscription,
   type Subscription,
+  stateOf,
   subscriptionsOf,
 } from './subscription.ts'
 import { arnIn, ownTopics, type Topic, topicIn } from './topic.ts'
-import { attributesIn, neededText, type Texts, textIn } from './wire.ts'
+import { attributesIn, neededText, textIn } from './wire.ts'
 
-const otherProtocols = ['http', 'https', 'email', 'email-json', 'sms', 'application', 'lambda', 'firehose']
+const otherProtocols = ['email', 'email-json', 'sms', 'application', 'lambda', 'firehose']
 
 export async function subscribe(call: Call): Promise<object> {
   const { input, user, broker } = call
   const topic = topicIn(call)
   topic.require('read')
   await topic.get()
+  const protocol = textIn(input, 'Protocol')
+  if (protocol === 'http' || protocol === 'https') return subscribeHttp(call, topic, protocol)
   const endpoint = textIn(input, 'Endpoint') ?? ''
   const queue = queueInArn(user, endpoint) as TopicName
   const given = attributesIn(input)
@@ -49,11 +56,13 @@ export async function subscribe(call: Call): Promise<object> {
 function checkProtocol(protocol: string): void {
   if (protocol === 'sqs') return
   if (!otherProtocols.includes(protocol)) throw invalid(`Amazon SNS does not support this protocol string: ${protocol}`)
-  throw invalid(`Protocol Reason: Grapevine does not support ${protocol} subscriptions. Subscribe an SQS queue.`)
+  throw invalid(
+    `Protocol Reason: Grapevine does not support ${protocol} subscriptions. Subscribe an SQS queue or an HTTP endpoint.`,
+  )
 }
 
 async function checkQueue({ user, queues }: Call, topic: Topic, queue: string): Promise<void> {
-  if (queue === '') throw invalid('SQS endpoint ARN')
+  if (queue === '' || nameOf(queue).startsWith(httpQueuePrefix)) throw invalid('SQS endpoint ARN')
   if (namespaceOf(queue) !== topic.namespace)
     throw invalid('Endpoint Reason: The queue and the topic must be in the same account')
   if (!may(user, 'write', queue))
@@ -64,34 +73,29 @@ async function checkQueue({ user, queues }: Call, topic: Topic, queue: string): 
     throw invalid('Endpoint Reason: The queue does not exist. Create it first.')
 }
 
-/** Throws unless the topic has room for a subscription with these attributes, beside the others. */
-function checkRoom(others: readonly Subscription[], { FilterPolicy }: Texts): void {
-  const { snsSubscriptionsMax, snsFilterPoliciesMax } = limits
-  if (others.length >= snsSubscriptionsMax)
-    throw new SnsError('SubscriptionLimitExceeded', `A topic takes at most ${snsSubscriptionsMax} subscriptions.`)
-  if (FilterPolicy && others.filter(({ attributes }) => attributes.FilterPolicy).length >= snsFilterPoliciesMax)
-    throw new SnsError('FilterPolicyLimitExceeded', `A topic takes at most ${snsFilterPoliciesMax} filter policies.`)
-}
-
 export async function unsubscribe(call: Call): Promise<object> {
+  if (call.input.Token !== undefined) return unsubscribeByToken(call)
   const { topic, subscription } = await find(call)
   topic.require('read')
-  if (subscription !== undefined) await removeSubscription(topic, subscription)
+  if (subscription === undefined) return {}
+  await (isHttp(subscription) ? unsubscribeHttp(call, topic, subscription) : removeSubscription(topic, subscription))
   return {}
 }
 
 export async function getSubscriptionAttributes(call: Call): Promise<object> {
   const { topic, subscription } = await find(call)
   if (subscription === undefined) throw noSubscription()
-  const { FilterPolicyScope = 'MessageAttributes', ...attributes } = subscription.attributes
+  const { FilterPolicyScope = 'MessageAttributes', State, ...attributes } = subscription.attributes
+  const policy = effectivePolicyOf((await topic.get()).attributes.DeliveryPolicy, attributes.DeliveryPolicy)
   const all = {
     RawMessageDelivery: 'false',
+    ConfirmationWasAuthenticated: String(!isHttp(subscription)),
+    ...(isHttp(subscription) && { EffectiveDeliveryPolicy: JSON.stringify(policy) }),
     ...attributes,
     ...(attributes.FilterPolicy && { FilterPolicyScope }),
     ...summaryOf(topic, subscription),
     SubscriptionPrincipal: `arn:aws:iam::${topic.account}:user/${subscription.label.user || 'anybody'}`,
-    PendingConfirmation: 'false',
-    ConfirmationWasAuthenticated: 'true',
+    PendingConfirmation: String(State === 'pending'),
   }
   return { Attributes: new Map(Object.entries(all)) }
 }
@@ -103,9 +107,10 @@ export async function setSubscriptionAttributes(call: Call): Promise<object> {
   if (subscription === undefined) throw noSubscription()
   const { attributes: known, queue } = subscription
   const given = { [neededText(input, 'AttributeName')]: textIn(input, 'AttributeValue') ?? '' }
-  const changes = checkedForSubscription(given, { known, queue }, broker.unmet)
+  const changes = checkedForSubscription(given, { known, queue, isHttp: isHttp(subscription) }, broker.unmet)
   if (changes.FilterPolicy && !known.FilterPolicy) checkRoom(others, changes)
-  await changeSubscription(topic, subscription, changes, broker.clock.now())
+  if (isHttp(subscription)) await changeHttp(call, topic, subscription, changes)
+  else await changeSubscription(topic, subscription, changes, broker.clock.now())
   return {}
 }
 
@@ -120,16 +125,21 @@ export async function listSubscriptionsByTopic(call: Call): Promise<object> {
 }
 
 async function list({ input }: Call, topics: readonly Topic[]): Promise<object> {
-  const summaries = topics.map(async (topic) => (await subscriptionsOf(topic)).map((each) => summaryOf(topic, each)))
+  const listedOf = (topic: Topic, each: Subscription) => ({ ...summaryOf(topic, each), state: stateOf(each) })
+  const summaries = topics.map(async (topic) => (await subscriptionsOf(topic)).map((each) => listedOf(topic, each)))
   const { items, NextToken } = pageOf(input, (await Promise.all(summaries)).flat(), (each) => each.SubscriptionArn)
-  return { Subscriptions: items, NextToken }
+  const Subscriptions = items.map(({ state, ...each }) =>
+    state === 'pending' ? { ...each, SubscriptionArn: 'PendingConfirmation' } : each,
+  )
+  return { Subscriptions, NextToken }
 }
 
-function summaryOf({ arn, account }: Topic, { id, label }: Subscription) {
+function summaryOf({ arn, account }: Topic, subscription: Subscription) {
+  const { id, label } = subscription
   return {
     SubscriptionArn: `${arn}:${id}`,
     Owner: account,
-    Protocol: 'sqs',
+    Protocol: protocolOf(subscription),
     Endpoint: label['sns-endpoint'],
     TopicArn: arn,
   }

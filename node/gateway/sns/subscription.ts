@@ -4,13 +4,17 @@
  * A label is part of a binding's identity. A change therefore adds a binding, and then removes the earlier ones. After
  * concurrent changes or a crash, a queue has several bindings. They count as one subscription, in which each attribute
  * has its latest value.
+ *
+ * An HTTP subscription also has the attribute `State`, which no client sees or sets.
  */
 import { hash } from 'node:crypto'
 import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import type { Binding } from '../../broker/exchanges.ts'
 import { withoutEmpty } from './attributes.ts'
+import { SnsError } from './error.ts'
 import type { Topic } from './topic.ts'
 import type { Texts } from './wire.ts'
 
@@ -22,6 +26,12 @@ const storedLabel = z.object({
   attributes: z.record(z.string(), z.object({ value: z.string(), changedMs: z.number() })),
 })
 type Label = z.infer<typeof storedLabel>
+
+/** Earlier releases publish to every binding that has `sns-endpoint`, so an unconfirmed endpoint has another key. */
+const unconfirmedLabel = storedLabel
+  .omit({ 'sns-endpoint': true })
+  .extend({ 'sns-unconfirmed': z.string() })
+  .transform(({ 'sns-unconfirmed': endpoint, ...rest }): Label => ({ 'sns-endpoint': endpoint, ...rest }))
 
 export interface Subscription {
   /** Follows from the topic and the queue, so that peers that subscribe at the same time agree on it. */
@@ -36,7 +46,22 @@ export interface Subscription {
 /** The subscription that each binding stands for by itself. Every published message needs them. */
 const parsed = new WeakMap<Binding, Subscription | undefined>()
 
-export async function subscriptionsOf({ exchanges, exchange }: Topic): Promise<Subscription[]> {
+export function stateOf({ attributes }: Pick<Subscription, 'attributes'>): 'pending' | 'confirmed' | 'ended' {
+  return attributes.State === 'pending' || attributes.State === 'ended' ? attributes.State : 'confirmed'
+}
+
+export function protocolOf({ label }: Subscription): string {
+  return /^https?(?=:)/.exec(label['sns-endpoint'])?.[0] ?? 'sqs'
+}
+
+export const isHttp = (subscription: Subscription): boolean => protocolOf(subscription) !== 'sqs'
+
+export async function subscriptionsOf(topic: Topic): Promise<Subscription[]> {
+  return (await allSubscriptionsOf(topic)).filter((each) => stateOf(each) !== 'ended')
+}
+
+/** Includes the ended HTTP subscriptions, which their endpoints can still restore. */
+export async function allSubscriptionsOf({ exchanges, exchange }: Topic): Promise<Subscription[]> {
   const byQueue = new Map<string, Subscription>()
   for (const binding of await exchanges.bindingsFrom(exchange)) {
     if (!parsed.has(binding)) parsed.set(binding, subscriptionIn(binding))
@@ -55,7 +80,7 @@ function uuidOf(text: string): string {
 }
 
 function subscriptionIn(binding: Binding): Subscription | undefined {
-  const label = jsonOf(binding.label, storedLabel)
+  const label = jsonOf(binding.label, storedLabel) ?? jsonOf(binding.label, unconfirmedLabel)
   if (label === undefined || binding.to !== 'queue') return undefined
   return { id: binding.route, queue: binding.name, attributes: valuesOf(label), label, bindings: [binding] }
 }
@@ -70,6 +95,15 @@ function merged(first: Subscription, second: Subscription): Subscription {
   settings.sort(([, a], [, b]) => a.changedMs - b.changedMs || (a.value < b.value ? -1 : 1))
   const label = { ...first.label, attributes: Object.fromEntries(settings) }
   return { ...first, attributes: valuesOf(label), label, bindings: [...first.bindings, ...second.bindings] }
+}
+
+/** Throws unless the topic has room for a subscription with these attributes, beside the others. */
+export function checkRoom(others: readonly Subscription[], { FilterPolicy }: Texts): void {
+  const { snsSubscriptionsMax, snsFilterPoliciesMax } = limits
+  if (others.length >= snsSubscriptionsMax)
+    throw new SnsError('SubscriptionLimitExceeded', `A topic takes at most ${snsSubscriptionsMax} subscriptions.`)
+  if (FilterPolicy && others.filter(({ attributes }) => attributes.FilterPolicy).length >= snsFilterPoliciesMax)
+    throw new SnsError('FilterPolicyLimitExceeded', `A topic takes at most ${snsFilterPoliciesMax} filter policies.`)
 }
 
 export function addSubscription(
@@ -103,9 +137,13 @@ function settingsOf(attributes: Texts, changedMs: number): Label['attributes'] {
 
 /** A binding that asks for any of no headers matches no message in the core. `lasting` must come first. */
 function bind(topic: Topic, { id, queue }: Pick<Subscription, 'id' | 'queue'>, label: Label): Promise<void> {
+  const { State } = valuesOf(label)
+  const { 'sns-endpoint': endpoint, ...rest } = label
+  // An HTTP subscription ends with its queue.
+  const ofHttp = State === 'confirmed' ? label : { 'sns-unconfirmed': endpoint, ...rest }
   return topic.exchanges.linkQueue('bind', queue, topic.exchange, {
     route: id,
     match: 'any',
-    label: JSON.stringify({ lasting: true, ...label }),
+    label: JSON.stringify(State === undefined ? { lasting: true, ...label } : ofHttp),
   })
 }

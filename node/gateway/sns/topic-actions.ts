@@ -2,9 +2,12 @@
 import { namespaceFor } from '../sqs/name.ts'
 import { agrees, checkedForTopic, topicDefaults, usualPoliciesOf, withoutEmpty } from './attributes.ts'
 import type { Call } from './call.ts'
+import { checkUnmet, effectivePolicyOf } from './delivery-policy.ts'
 import { inAttributes, invalid } from './error.ts'
+import { deleteQueueOf, httpSubscriptionsOf } from './http-actions.ts'
+import { applyToQueue } from './http-queue.ts'
 import { pageOf } from './page.ts'
-import { subscriptionsOf } from './subscription.ts'
+import { stateOf, subscriptionsOf } from './subscription.ts'
 import { tagsIn } from './tags.ts'
 import { isTopicName, ownTopics, Topic, topicIn } from './topic.ts'
 import { attributesIn, neededText, textIn } from './wire.ts'
@@ -30,7 +33,9 @@ export async function createTopic(call: Call): Promise<object> {
 export async function deleteTopic(call: Call): Promise<object> {
   const topic = topicIn(call)
   topic.require('configure')
-  if ((await topic.find()) !== undefined) await topic.exchanges.delete(topic.exchange, { ifUnused: false })
+  if ((await topic.find()) === undefined) return {}
+  for (const subscription of await httpSubscriptionsOf(topic)) await deleteQueueOf(call, subscription)
+  await topic.exchanges.delete(topic.exchange, { ifUnused: false })
   return {}
 }
 
@@ -42,15 +47,16 @@ export async function listTopics(call: Call): Promise<object> {
 export async function getTopicAttributes(call: Call): Promise<object> {
   const topic = topicIn(call)
   const { attributes } = await topic.get()
+  const { confirmed = [], pending = [] } = Object.groupBy(await subscriptionsOf(topic), stateOf)
   const all = {
-    ...usualPoliciesOf(topic.arn, topic.account),
+    ...usualPoliciesOf(topic.arn, topic.account, attributes),
     DisplayName: '',
     ...(topic.isFifo && { ContentBasedDeduplication: 'false' }),
     ...attributes,
     TopicArn: topic.arn,
     Owner: topic.account,
-    SubscriptionsConfirmed: (await subscriptionsOf(topic)).length,
-    SubscriptionsPending: 0,
+    SubscriptionsConfirmed: confirmed.length,
+    SubscriptionsPending: pending.length,
     SubscriptionsDeleted: 0,
   }
   return { Attributes: new Map(Object.entries(all)) }
@@ -63,6 +69,9 @@ export async function setTopicAttributes(call: Call): Promise<object> {
   if (name === 'FifoTopic') throw invalid('AttributeName')
   const given = { [name]: textIn(call.input, 'AttributeValue') ?? '' }
   const changes = checkedForTopic(given, topic.isFifo, call.broker.unmet)
+  const affected = name === 'DeliveryPolicy' ? await httpSubscriptionsOf(topic) : []
+  if (affected.length > 0) checkUnmet(effectivePolicyOf(changes.DeliveryPolicy, undefined), call.broker.unmet)
   await topic.change('attributes', (known) => withoutEmpty({ ...known, ...changes }))
+  for (const subscription of affected) await applyToQueue(call, topic, subscription)
   return {}
 }

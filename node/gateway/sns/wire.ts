@@ -46,7 +46,8 @@ export function attributesIn(input: Tree): Texts {
 }
 
 export function answerOf(action: string, result: object, requestId: string): string {
-  const content = { [`${action}Result`]: result, ResponseMetadata: { RequestId: requestId } }
+  const hasResult = action !== 'Unsubscribe'
+  const content = { ...(hasResult && { [`${action}Result`]: result }), ResponseMetadata: { RequestId: requestId } }
   return `<?xml version="1.0"?><${action}Response ${xmlns}>${xmlOf(content)}</${action}Response>`
 }
 

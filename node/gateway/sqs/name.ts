@@ -60,6 +60,9 @@ export interface Place {
   region: string
 }
 
+/** Begins the name of the queue behind an HTTP subscription of SNS. SQS allows no such name. */
+export const httpQueuePrefix = 'sns-http.'
+
 export const isFifoName = (name: string): boolean => name.endsWith('.fifo')
 
 export function urlOf(queue: string, { endpoint }: Place): string {

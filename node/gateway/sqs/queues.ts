@@ -9,7 +9,7 @@ import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { Peer, QueueOptions, TopicName } from '../../base/types.ts'
-import { namespaceOf } from '../../base/wire/namespace.ts'
+import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isOwn, isTopicName } from '../../base/wire/topic.ts'
 import type { User } from '../../broker/permissions.ts'
 import { changedRetention, type Rules } from '../../broker/queue-catalog.ts'
@@ -19,7 +19,7 @@ import { type Attributes, checkAttributes, usualOf } from './attributes.ts'
 import type { SentIds } from './duplicate.ts'
 import { invalid, isNoQueue, noQueue, SqsError } from './error.ts'
 import { MoveEntries } from './move-entries.ts'
-import { arnOf, isFifoName } from './name.ts'
+import { arnOf, httpQueuePrefix, isFifoName } from './name.ts'
 import { allows, checkAllowPolicy, type RedrivePolicy, redrivePolicyOf } from './policy.ts'
 import { RecentAnswers } from './recent.ts'
 import { rulesOf, withRules } from './rules.ts'
@@ -149,7 +149,8 @@ export class Queues {
     // Hide a default dead-letter queue (`NAME.dead`) while it is empty. The core opens one for every queue, even if
     // there are no dead letters.
     const used = known.filter(({ name, records }) => !name.endsWith('.dead') || records).map(({ name }) => name)
-    return [...new Set<string>([...this.#catalog.declared(), ...used])].sort()
+    const isOfSns = (name: string) => nameOf(name).startsWith(httpQueuePrefix) && !name.endsWith('.dead')
+    return [...new Set<string>([...this.#catalog.declared(), ...used])].filter((name) => !isOfSns(name)).sort()
   }
 
   async create(name: string, asked: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
@@ -313,10 +314,10 @@ export class Queues {
   expiryOf(name: string): { expiresMs: number; expiresDead?: number } {
     if (this.#registry.isDeleted(name as TopicName)) throw noQueue()
     const dead = this.#deadMs(name, this.#settingsOf(name) ?? unset)
-    return { expiresMs: this.#retentionMs(name), ...(dead !== undefined && { expiresDead: dead }) }
+    return { expiresMs: this.retentionMs(name), ...(dead !== undefined && { expiresDead: dead }) }
   }
 
-  #retentionMs(name: string): number {
+  retentionMs(name: string): number {
     return this.#rulesOf(name).expiresMs ?? 1_000 * Number(usualOf(name).MessageRetentionPeriod)
   }
 
@@ -329,7 +330,7 @@ export class Queues {
     if (deadLetter === undefined) return undefined
     // In a FIFO queue, a message's age is reset when it moves to the dead-letter queue. So add up the retention periods
     // of both queues.
-    return this.#retentionMs(deadLetter) + (isFifoName(name) ? this.#retentionMs(name) : 0)
+    return this.retentionMs(deadLetter) + (isFifoName(name) ? this.retentionMs(name) : 0)
   }
 
   #settingsOf(name: string): Settings | undefined {

@@ -134,7 +134,10 @@ async function serve(core: Core, request: IncomingMessage, response: ServerRespo
       throw new SqsError('UnknownOperationException', 'SQS accepts only GET and POST requests.')
     const waiting = beforeRequest(core.queues.view, core.stalls, false)
     await waiting
-    const admitted = { ...(await authenticate(core, request)), requestId, response }
+    const keyId = /^\/SimpleNotificationService-([\da-f]{32})\.pem$/.exec(request.url ?? '')?.[1]
+    if (keyId !== undefined) return sendCertificate(response, await (await core.sns()).certificate(keyId))
+    const caller = hasToken(request) ? { body: Buffer.alloc(0), user: nobody } : await authenticate(core, request)
+    const admitted = { ...caller, requestId, response }
     if (waiting !== undefined && hasLeft(request)) return
     if (protocol !== json && isForSns(request, admitted.body)) {
       const answered = await answerSns(core, request, admitted)
@@ -173,15 +176,28 @@ interface Admitted {
   response: ServerResponse
 }
 
-/** SNS has its own version of the Query protocol. Only the `UnsubscribeURL` of a notification names no version. */
+/** Certificates are public, and an endpoint that checks a signature has no login. */
+function sendCertificate(response: ServerResponse, pem: string | undefined): void {
+  response.writeHead(pem === undefined ? 404 : 200, { 'content-type': 'application/x-pem-file' }).end(pem)
+}
+
+/** The caller of a `SubscribeURL` or `UnsubscribeURL`. Only the token in the URL gives it any right. */
+const nobody: User = { name: '', namespaces: [], mayEnter: () => false, may: () => false }
+
+function hasToken({ method, url = '/', headers }: IncomingMessage): boolean {
+  const isLink = /^\/\?Action=(ConfirmSubscription&TopicArn|Unsubscribe&SubscriptionArn)=[^&]*&Token=\w*$/.test(url)
+  return isLink && method === 'GET' && headers['x-amz-target'] === undefined
+}
+
+/** SNS has its own version of the Query protocol. Only the URLs in its messages name no version. */
 function isForSns({ url = '/' }: IncomingMessage, body: Buffer): boolean {
   const version = 'Version=2010-03-31'
-  if (url.startsWith('/?Action=Unsubscribe&')) return true
+  if (/^\/\?Action=(Unsubscribe|ConfirmSubscription)&/.test(url)) return true
   return (body.includes(version) || url.includes(version)) && `&${splitUrl(url)[1]}&${body}&`.includes(`&${version}&`)
 }
 
 async function answerSns(core: Core, request: IncomingMessage, { body, user, requestId }: Admitted) {
-  const connection = core.served.connectionOf(request, user === anybody ? undefined : user.name)
+  const connection = core.served.connectionOf(request, user.name || undefined)
   return (await core.sns()).answer({
     body,
     url: request.url ?? '/',

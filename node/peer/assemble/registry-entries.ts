@@ -25,6 +25,7 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   modules?.links.onEntry(entry)
   modules?.schemas.gate.onEntry(entry.name)
   modules?.broker.users.accounts.onEntry(entry.name)
+  modules?.broker.snsKeys.onEntry(entry.name)
   if (modules !== undefined) noteFacts(modules)
   const deletion = deletionOf(entry)
   if (deletion !== undefined)

@@ -138,7 +138,7 @@ export const tables = {
   SNS: amazon(
     'sns',
     snsActions,
-    `GetSubscriptionAttributes, GetTopicAttributes, ListSubscriptions,
+    `ConfirmSubscription, GetSubscriptionAttributes, GetTopicAttributes, ListSubscriptions,
       ListSubscriptionsByTopic, ListTagsForResource, ListTopics`,
   ),
   Kafka: {

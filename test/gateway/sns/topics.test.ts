@@ -43,7 +43,10 @@ test('what Grapevine does not do is refused with an error of SNS', async ({ use 
   const TopicArn = await at.topic('orders')
   await at.peer.exchange('taken', { type: 'fanout' })
   const refusals = [
-    [() => sns.subscribe({ TopicArn, Protocol: 'http', Endpoint: 'http://127.0.0.1/' }), /^InvalidParameter.*http sub/],
+    [
+      () => sns.subscribe({ TopicArn, Protocol: 'http', Endpoint: 'http://127.0.0.1/' }),
+      /^InvalidParameter.*allow-push/,
+    ],
     [() => sns.subscribe({ TopicArn, Protocol: 'sqs', Endpoint: queueArnOf('none') }), /does not exist/],
     [() => at.subscribe(TopicArn, 'jobs.fifo'), /standard SNS topics/],
     [() => at.subscribe(TopicArn, 'jobs', { FilterPolicy: '{' }), /failed to parse/],
