@@ -170,7 +170,7 @@ export const queueApi = {
     summary:
       'Describes the push of a queue, without its secret. A user who may not set it sees only the origin of `url`.',
     needs: on('see', 'queue'),
-    query: z.object({ queue: z.string() }),
+    query: queueRef.pick({ queue: true }),
     answers: answer<{ push?: PushStatus | undefined }>('{ push }, or {} if the queue has no push'),
   },
   'POST /v1/queue/unpush': {
