@@ -6,7 +6,7 @@ import { privateKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
-import { raceSignal, sleep, within } from '../../base/async.ts'
+import { raceSignal, sleep } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Ports, Timer } from '../../base/ports.ts'
@@ -112,23 +112,29 @@ export async function dialLink(
   const { clock } = options.ports
   const libp2p = await hostOf(options, [], addresses)
   await libp2p.start()
-  const decided = new AbortController()
+  // A TCP socket ends with the signal of its dial, so the winner's signal must never abort.
+  const attempts = new Set<AbortController>()
   const dial = async (address: string, at: number) => {
+    const attempt = new AbortController()
+    attempts.add(attempt)
     await sleep(clock, at * staggerMs)
-    const ended = AbortSignal.any([signal, decided.signal])
-    ended.throwIfAborted()
-    return within(clock, limits.dialTimeoutMs, async (late) => {
-      const either = { signal: AbortSignal.any([ended, late]) }
-      const connection = await libp2p.services.parts.transportManager.dial(multiaddr(address), either)
-      return { connection, stream: await connection.newStream(protocol, either) }
-    })
+    attempt.signal.throwIfAborted()
+    const late = clock.after(limits.dialTimeoutMs, () => attempt.abort(new Error('no answer')))
+    try {
+      const options = { signal: attempt.signal }
+      const connection = await libp2p.services.parts.transportManager.dial(multiaddr(address), options)
+      return { attempt, connection, stream: await connection.newStream(protocol, options) }
+    } finally {
+      late.cancel()
+    }
   }
   const stop = () => {
     for (const connection of libp2p.getConnections()) connection.abort(new Error('the link has ended'))
     return stopAfterFailure(libp2p)
   }
   try {
-    const { connection, stream } = await raceSignal(Promise.any(addresses.map(dial)), signal)
+    const { attempt, connection, stream } = await raceSignal(Promise.any(addresses.map(dial)), signal)
+    attempts.delete(attempt)
     for (const other of libp2p.getConnections()) if (other !== connection) other.abort(new Error('not needed'))
     return socketOf(stream, connection, { admit() {}, close: () => clock.tasks.run('stop the host of a link', stop()) })
   } catch (error) {
@@ -139,7 +145,7 @@ export async function dialLink(
       address: addresses[0] ?? '',
     })
   } finally {
-    decided.abort()
+    for (const attempt of attempts) attempt.abort()
   }
 }
 
