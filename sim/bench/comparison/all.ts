@@ -7,9 +7,11 @@ import { drainComparison } from './drain.ts'
 import { everydayComparisons } from './everyday.ts'
 import { fanOutComparison, fanOutWorkloads, watchedComparison, watchedWorkload } from './fan-out.ts'
 import { groupComparison, groupWorkload } from './group.ts'
+import { idleLinksComparison } from './idle-links.ts'
 import { jmsComparison } from './jms.ts'
 import { kafkaComparison, partitionsComparison } from './kafka.ts'
 import { busyComparison, busyWorkload, hopComparison, hopWorkload, type LatencyWorkload } from './latency.ts'
+import { linkComparison } from './link.ts'
 import { logComparison, logWorkload } from './log.ts'
 import { memoryComparison } from './memory.ts'
 import { mqttComparison } from './mqtt.ts'
@@ -63,6 +65,8 @@ function all(hops: LatencyWorkload): Comparison<string>[] {
     partitionsComparison(),
     queuesComparison(),
     drainComparison(),
+    linkComparison(),
+    idleLinksComparison(),
     startComparison(),
     catchUpComparison(catchUpWorkload),
     openingComparison(openingWorkload),
