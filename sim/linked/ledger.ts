@@ -4,6 +4,8 @@ interface Sent {
   readonly value: string
   readonly sender: string
   readonly sentAt: number
+  /** The number of times that the sender has started. */
+  readonly start: number
   isConfirmed: boolean
 }
 
@@ -13,6 +15,8 @@ export interface Expectation {
   readonly flow: string
   /** If false, the destination has no leader, so it promises neither single copies nor order. */
   readonly isExact: boolean
+  /** If false, a sender's messages after its restart may overtake the earlier ones, before they reach the link (G3). */
+  readonly isOrderedAtSource: boolean
 }
 
 type Excuse = (sent: Sent, destination: string) => boolean
@@ -24,15 +28,21 @@ export class Ledger {
   /** The latest turn of each sender in each flow. */
   readonly turns = new Map<string, Promise<void>>()
   readonly violations: string[] = []
-  /** The confirmed messages that arrived, and those that were lost with a disk. */
-  readonly counts = { arrived: 0, excused: 0 }
+  /** The confirmed messages that arrived, that were lost with a disk, and that overtook others at their source. */
+  readonly counts = { arrived: 0, excused: 0, overtaking: 0 }
+  readonly #starts = new Map<string, number>()
+
+  onStart(sender: string): void {
+    this.#starts.set(sender, (this.#starts.get(sender) ?? 0) + 1)
+  }
 
   /** Sends the sender's next value. A rejection leaves open whether the message is stored. */
   async send(flow: string, sender: string, now: number, act: (value: string) => Promise<unknown>): Promise<void> {
     const senders = this.#flows.get(flow) ?? new Map<string, Sent[]>()
     const own = senders.get(sender) ?? []
     this.#flows.set(flow, senders.set(sender, own))
-    const sent = { value: `${sender} ${own.length}`, sender, sentAt: now, isConfirmed: false }
+    const start = this.#starts.get(sender) ?? 0
+    const sent = { value: `${sender} ${own.length}`, sender, sentAt: now, start, isConfirmed: false }
     own.push(sent)
     await act(sent.value)
     sent.isConfirmed = true
@@ -51,7 +61,7 @@ export class Ledger {
   }
 
   judge(expectation: Expectation, stored: readonly string[]): void {
-    const { flow, mesh, isExact } = expectation
+    const { flow, mesh, isExact, isOrderedAtSource } = expectation
     const place = `${flow} in ${mesh}`
     const violate = (what: string, values: readonly string[]) => {
       if (values.length > 0)
@@ -71,7 +81,11 @@ export class Ledger {
     violate('has messages twice', repeated)
     for (const own of Map.groupBy(arrived, ({ sender }) => sender).values()) {
       const placeAt = (at: number) => places.get(own[at]?.value ?? '') ?? -1
-      const early = own.flatMap(({ value }, at) => (placeAt(at) < placeAt(at - 1) ? value : []))
+      const all = [...own.entries()].filter(([at]) => placeAt(at) < placeAt(at - 1))
+      const early = all.flatMap(([at, { value, start }]) =>
+        isOrderedAtSource || start === own[at - 1]?.start ? value : [],
+      )
+      this.counts.overtaking += all.length - early.length
       violate('has messages before earlier ones of their sender', early)
     }
   }

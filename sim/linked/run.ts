@@ -22,10 +22,12 @@ const settleMs = 180_000
 export async function runLinked(seed: number): Promise<LinkedResult> {
   const shape = shapes[seed % shapes.length] as Shape
   const [ledger, faults] = [new Ledger(), [] as string[]]
-  await simulate({ peers: peersOf(shape), seed, limitMs: 30 * 3_600_000 }, async (world) => {
+  await simulate({ peers: peersOf(shape, seed % 8 < 4), seed, limitMs: 30 * 3_600_000 }, async (world) => {
     const meshes = Map.groupBy(world.peers, ({ name }) => name.split('-')[0] as string)
     const stage: Stage = { world, meshes, ledger, say: (line) => void faults.push(`${world.now} ms: ${line}`) }
-    await connect(stage, shape)
+    const classic = new Set(world.random() < 0.3 && shape.meshes.hub ? ['orders'] : [])
+    await connect(stage, shape, classic)
+    for (const peer of world.peers) peer.run(() => ledger.onStart(peer.name))
     const plan = Array.from({ length: shortFaults }, () => shortFault)
     const rare = [longOutage, ...(shape.special ? [shape.special === 'wipe' ? loseDisk : restoreSite] : [])]
     for (const fault of rare) plan.splice(Math.floor(world.random() * (plan.length + 1)), 0, fault)
@@ -35,19 +37,18 @@ export async function runLinked(seed: number): Promise<LinkedResult> {
       await fault(stage)
       stop()
     }
-    await judge(stage, shape)
+    await judge(stage, shape, classic)
   })
   return { shape: shape.name, violations: ledger.violations, counts: ledger.counts, faults }
 }
 
-async function connect({ world, meshes }: Stage, { links, flows }: Shape): Promise<void> {
+/** `classic` names the queues that are not on a log at their sources. */
+async function connect({ world, meshes }: Stage, { links, flows }: Shape, classic: ReadonlySet<string>): Promise<void> {
   const first = (mesh: string) => meshes.get(mesh)?.[0] as SimulatedPeer
-  for (const { kind, name, from, to } of flows) {
+  for (const { kind, name, from } of flows) {
     if (kind === 'subject') await first('hub').subjects().bindLog(name, `${name}/#`)
-    if (kind === 'queue' && world.random() < 0.3 && from.length === 1 && from[0] !== 'hub' && to[0] === 'hub')
-      await first(from[0] as string)
-        .queue(name, { engine: 'classic', maxReceives: 0 })
-        .stats()
+    if (classic.has(name))
+      for (const mesh of from) await first(mesh).queue(name, { engine: 'classic', maxReceives: 0 }).stats()
   }
   for (const { hub, site, ...flows } of links) {
     const { invite } = await first(hub).links.invite(site, flows)
@@ -93,11 +94,15 @@ function send(peer: SimulatedPeer, mesh: string, { kind, name }: Flow, value: st
   return kind === 'topic' ? peer.publish(name, value) : peer.subjects().publish(`${name}/${mesh}/${peer.name}`, value)
 }
 
-async function judge({ world, meshes, ledger }: Stage, { flows }: Shape): Promise<void> {
+async function judge({ world, meshes, ledger }: Stage, { flows }: Shape, classic: ReadonlySet<string>): Promise<void> {
   await Promise.all(ledger.turns.values())
+  const isOnLog = ({ kind, name }: Flow) => kind === 'log' || (kind === 'queue' && !classic.has(name))
   const places = flows.flatMap((flow) =>
     flow.to.map((mesh) => ({
-      expected: { flow: flow.name, mesh, isExact: flow.kind !== 'topic' },
+      expected: {
+        ...{ flow: flow.name, mesh, isExact: flow.kind !== 'topic' },
+        isOrderedAtSource: flow.from.every((each) => meshes.get(each)?.length === 1) || isOnLog(flow),
+      },
       read: readerOf(meshes.get(mesh)?.[0] as SimulatedPeer, flow),
     })),
   )

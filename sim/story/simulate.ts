@@ -10,6 +10,7 @@ import { SimulatedWorld } from './world.ts'
 export interface SimulatedPeerOptions
   extends Pick<
     PeerOptions,
+    | 'production'
     | 'keep'
     | 'allowPush'
     | 'expectPeers'

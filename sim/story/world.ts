@@ -57,7 +57,8 @@ export class SimulatedWorld<N extends number = number> {
       .filter(({ name, running }) => running && this.#clusters.get(name) === cluster)
       .slice(-3)
     // With the usual watermark, the bytes that `fillDisk` leaves could not be used.
-    const host = this.#world.addPeer({ minFreeBytes: 1, ...options, isNamed: true, join })
+    const secret = options.production && { mesh: `the secret of the simulated cluster ${cluster}` }
+    const host = this.#world.addPeer({ minFreeBytes: 1, ...secret, ...options, isNamed: true, join })
     const peer = new SimulatedPeer(host, this.#hooks)
     this.#all.push(peer)
     this.#clusters.set(peer.name, cluster)
