@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { jetstream, jetstreamManager } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
+import { connect as connectAmqp } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { connectPeer, type Peer } from '../../../node/index.ts'
 import { Daemon, freePort, programOf, versionIn } from './daemon.ts'
@@ -59,6 +60,32 @@ export const linkedGrapevine: About = {
   version: () => versionAt(checkouts.grapevine),
 }
 
+type Send = LinkedPair['send']
+
+function appender(site: Peer): Send {
+  const log = site.log(name, { codec: 'bytes' })
+  return async (values) => {
+    for (let at = 0; at < values.length; at += window)
+      await log.appendMany(values.slice(at, at + window).map((value) => ({ value })))
+  }
+}
+
+async function amqpSender(port: number, stack: AsyncDisposableStack): Promise<Send> {
+  const connection = stack.adopt(await connectAmqp(`amqp://127.0.0.1:${port}`), (each) => each.close())
+  const channel = await connection.createConfirmChannel()
+  return async (values) => {
+    for (const [at, value] of values.entries()) {
+      channel.sendToQueue(name, Buffer.from(value), { persistent: true })
+      if (at % window === 0 || at === values.length - 1) await channel.waitForConfirms()
+    }
+  }
+}
+
+async function mqttSender(port: number, stack: AsyncDisposableStack): Promise<Send> {
+  const client = stack.adopt(await connectAsync(`mqtt://127.0.0.1:${port}`), (each) => each.endAsync())
+  return (values) => inWindows(values, window, (value) => client.publishAsync(name, Buffer.from(value), { qos: 1 }))
+}
+
 function grapevine(kind: 'log' | 'queue' | 'subject'): LinkedSystem {
   return {
     ...linkedGrapevine,
@@ -66,16 +93,13 @@ function grapevine(kind: 'log' | 'queue' | 'subject'): LinkedSystem {
       const { peer: hub, line } = await startHub(folder, stack)
       if (kind === 'subject') await hub.subjects().bindLog(name, name)
       const { invite } = await hub.links.invite('site', { in: [`${kind}:${name}`] })
-      const { peer: site } = await startPeer(join(folder, 'site'), stack, ['--link', invite])
-      const options = { codec: 'bytes' } as const
-      const sendOne = {
-        log: (value: Uint8Array) => site.log(name, options).append(value),
-        queue: (value: Uint8Array) => site.queue(name, options).send(value),
-        subject: (value: Uint8Array) => site.subjects(options).publish(name, value),
-      }[kind]
+      const port = await freePort()
+      const serve = `${kind === 'queue' ? 'amqp' : 'mqtt'}=127.0.0.1:${port}`
+      const { peer: site } = await startPeer(join(folder, 'site'), stack, ['--link', invite, '--serve', serve])
+      const send = kind === 'log' ? appender(site) : await (kind === 'queue' ? amqpSender : mqttSender)(port, stack)
       const count = async () =>
         kind === 'queue' ? (await hub.queue(name).stats()).records : ((await hub.log(name).status()).state[0]?.end ?? 0)
-      return { line, send: (values) => inWindows(values, window, sendOne), count }
+      return { line, send, count }
     },
   }
 }
@@ -140,8 +164,7 @@ const mosquittoBridge: LinkedSystem = {
       `topic ${name} out 1`,
       'restart_timeout 1',
     ])
-    const sendOne = (value: Uint8Array) => site.client.publishAsync(name, Buffer.from(value), { qos: 1 })
-    return { line, send: (values) => inWindows(values, window, sendOne), count: async () => received }
+    return { line, send: await mqttSender(site.port, stack), count: async () => received }
   },
 }
 
