@@ -21,7 +21,9 @@ const slow = { deadlineMs: 180_000 }
 
 /** A peer with the heap and the watermark of a container of 512 MiB. */
 async function smallPeer(tools) {
-  const serve = ['amqp', 'sqs', 'kafka', 'mqtt', 'stomp', 'pulsar', 'openwire'].map((name) => `${name}=127.0.0.1:0`).join()
+  const serve = ['amqp', 'sqs', 'kafka', 'mqtt', 'stomp', 'pulsar', 'openwire']
+    .map((name) => `${name}=127.0.0.1:0`)
+    .join()
   const env = { NODE_OPTIONS: '--max-old-space-size=256 --max-semi-space-size=8' }
   const args = ['--no-discovery', '--max-memory', '410MiB', '--serve', serve]
   const peer = await new Neighbourhood(tools).up('a', args, { env })

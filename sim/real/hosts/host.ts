@@ -5,6 +5,8 @@ import { once } from 'node:events'
 import { createWriteStream, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import type { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { background } from '../../background.ts'
 import type { Tools } from '../chaos/neighbourhood.ts'
@@ -33,13 +35,13 @@ export class Host {
   #outage: Promise<unknown> | undefined
   #closed = false
 
-  constructor(name: string, network: NetworkHost, { use, dir }: Tools) {
+  constructor(name: string, network: NetworkHost, { use, dir }: Tools, mesh = 'hosts') {
     this.name = name
     this.network = network
     this.#root = dir()
     const runtime = join(this.#root, 'run')
     mkdirSync(runtime, { mode: 0o700 })
-    this.#env = { ...process.env, XDG_RUNTIME_DIR: runtime, TMPDIR: this.#root, GRAPEVINE_MESH: 'hosts' }
+    this.#env = { ...process.env, XDG_RUNTIME_DIR: runtime, TMPDIR: this.#root, GRAPEVINE_MESH: mesh }
     for (const each of ['GRAPEVINE_API', 'GRAPEVINE_DATA', 'GRAPEVINE_TOKEN']) delete this.#env[each]
     // Kill the children even if this process is interrupted.
     process.once('exit', this.#killAll)
@@ -83,15 +85,15 @@ export class Host {
     this.#peer?.kill('SIGCONT')
   }
 
-  /** Runs a command against this host's peer. Rejects if the command fails. */
-  async command(args: readonly string[]): Promise<void> {
+  /** Runs a command against this host's peer, and returns its output. Rejects if the command fails. */
+  async command(args: readonly string[]): Promise<string> {
     const child = this.#start(
       [process.execPath, commandScript, ...args, '--data', join(this.#root, 'data')],
       compileCacheOf(args[0]),
     )
-    child.stdout?.resume()
-    const [code] = await once(child, 'close')
+    const [output, [code]] = await Promise.all([text(child.stdout as Readable), once(child, 'close')])
     if (code !== 0) throw new Error(`${args.join(' ')} failed: ${readFileSync(join(this.#root, 'errors'), 'utf8')}`)
+    return output
   }
 
   cutOff(): Promise<void> {

@@ -13,7 +13,7 @@ export interface Site {
   lan: string
 }
 
-const sitesMax = 3
+const sitesMax = 5
 
 /** Returns the reason why this machine cannot run routers, or undefined if it can. */
 export function whyNoRouters(): string | undefined {
