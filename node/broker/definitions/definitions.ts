@@ -8,6 +8,7 @@ import type { ApplyOptions, DefinitionChange } from '../../base/types.ts'
 import { checkNamespace } from '../../base/validate.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { namespaceKinds, userKinds } from './access.ts'
+import { forwardingKinds } from './forwarding.ts'
 import { Conflict, conflict, type Defined, type DefinitionParts, type Kind, type Lookup } from './kind.ts'
 import { logKinds } from './logs.ts'
 import { pushKinds } from './pushes.ts'
@@ -28,7 +29,7 @@ interface Step {
 async function kindsOf(parts: DefinitionParts): Promise<Record<string, Kind>> {
   await parts.users.accounts.ready()
   await parts.view.refresh()
-  const all = [namespaceKinds, queueKinds, pushKinds, routingKinds, logKinds, schemaKinds, userKinds]
+  const all = [namespaceKinds, queueKinds, pushKinds, routingKinds, logKinds, schemaKinds, forwardingKinds, userKinds]
   return Object.assign({}, ...all.map((kinds) => kinds(parts)))
 }
 

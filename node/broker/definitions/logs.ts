@@ -12,6 +12,7 @@ import { checkBindOptions } from '../../messaging/log-binding/entries.ts'
 import { groupNameOf } from '../../messaging/log-group/settings.ts'
 import { codecOf } from '../../messaging/topic/codec.ts'
 import { changed } from '../../messaging/topic/settings.ts'
+import { hubTables, siteTables } from '../link/entries.ts'
 import { PartitionGroups } from '../log-groups.ts'
 import {
   conflict,
@@ -119,7 +120,12 @@ export function logKinds(parts: DefinitionParts): Record<string, Kind> {
       id: ['namespace', 'log', 'name'],
       defaults: { properties: {} },
       initial: ['from'],
-      list: async () => (await Promise.all(all().map((entry) => subscriptionsOf(entry, groupsOf(entry))))).flat(),
+      async list() {
+        const found = await Promise.all(all().map((entry) => subscriptionsOf(entry, groupsOf(entry))))
+        // A link creates its own group, which must start at the earliest record.
+        const ofLinks = new Set(linkNamesOf(parts).map((name) => `link-${name}`))
+        return found.flat().filter(({ name }) => !ofLinks.has(name))
+      },
       isRemote: true,
       async find({ namespace, log, name, partitions }) {
         const entry = logs.entries.find(readableOf(namespace, log, 'log'))
@@ -158,6 +164,10 @@ export function logKinds(parts: DefinitionParts): Record<string, Kind> {
       put: (wanted) => logs.bindings.bind(entryOf(wanted.namespace, wanted.log), bindingOf(wanted)),
     }),
   }
+}
+
+function linkNamesOf(parts: DefinitionParts): string[] {
+  return [...hubTables.settings.all(parts), ...siteTables.login.all(parts)].map(([name]) => name)
 }
 
 function bindingOf({ route, from, ...rest }: z.output<typeof logBinding>): ReturnType<typeof checkBindOptions> {
