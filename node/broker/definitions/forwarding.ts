@@ -1,4 +1,4 @@
-/** The definitions of a hub's links, and of the bindings from subjects to logs. Invites and keys are not definitions. */
+/** The definitions of links, without their invites and keys, and of the bindings from subjects to logs. */
 import { z } from 'zod'
 import { parseSelector } from '../../base/message/selector/selector.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'

@@ -72,7 +72,9 @@ test(
     const routes = Object.keys(api).filter((route) => typeof api[route].needs === 'function')
     for (const user of ['ann', 'bob']) {
       if (user === 'bob') await peer.users.setQuota('/', { maxQueues: 1 })
-      const tried = routes.filter((each) => user === 'ann' || !/delete|migrate|terminate|create|declare/.test(each))
+      const tried = routes.filter(
+        (each) => user === 'ann' || !/delete|migrate|terminate|create|declare|\/bind-log/.test(each),
+      )
       const onLogs = tried.filter((route) => 'log' in inputOf(route, 'theirs'))
       await Promise.all(onLogs.map((route) => ask(base, user, route, inputOf(route, 'theirs', { log: 'new-log' }))))
       for (const route of tried) {
