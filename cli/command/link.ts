@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { durationText } from '../../node/base/diagnosis/diagnosis.ts'
+import { durationText, problemOf, totalsOf } from '../../node/base/diagnosis/diagnosis.ts'
 import { GrapevineError, type LinkSettings, type LinkSummary, type Peer } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { mayDelete } from '../input/confirm.ts'
@@ -100,16 +100,10 @@ async function invite(name: string, options: LinkOptions & { expires?: number })
 async function list(options: PlaceOptions): Promise<void> {
   const links = await withPeer(options, ({ peer }) => peer.links.list())
   if (options.json) return writeJson(links)
-  const rows = links.map(({ name, role, flows, problem, ...link }) => {
-    // All flows of subjects in one direction share their backlog.
-    const counted = [
-      ...new Map(flows.map((its) => [its.direction + its.flow.replace(/^subject:.*/s, ''), its])).values(),
-    ]
-    const backlogs = counted.flatMap(({ backlog }) => backlog ?? [])
-    const ages = counted.flatMap(({ oldestAgeMs }) => oldestAgeMs ?? [])
-    const backlog = backlogs.length === 0 ? '-' : String(backlogs.reduce((sum, count) => sum + count))
-    const why = problem ?? flows.find((its) => its.problem !== undefined)?.problem ?? '-'
-    return [name, role, stateText(link), backlog, ages.length === 0 ? '-' : durationText(Math.max(...ages)), why]
+  const rows = links.map((link) => {
+    const { backlog = '-', oldestAgeMs } = totalsOf(link.flows)
+    const oldest = oldestAgeMs === undefined ? '-' : durationText(oldestAgeMs)
+    return [link.name, link.role, stateText(link), String(backlog), oldest, problemOf(link) ?? '-']
   })
   await write(table(['LINK', 'ROLE', 'STATE', 'BACKLOG', 'OLDEST', 'PROBLEM'], rows))
 }
@@ -164,8 +158,8 @@ async function print(summary: LinkSummary, { json }: PlaceOptions): Promise<void
   const about = { role, state: stateText(summary), namespace, address, 'bytes per second': bytesPerSecond, problem }
   const known = Object.entries(about).flatMap(([field, value]) => (value === undefined ? [] : [[field, String(value)]]))
   const rows = flows.map(({ flow, direction, backlog, oldestAgeMs, missed, problem }) =>
-    [direction, flow, backlog, oldestAgeMs && durationText(oldestAgeMs), missed, problem].map((cell) =>
-      String(cell ?? '-'),
+    [direction, flow, backlog, oldestAgeMs === undefined ? '-' : durationText(oldestAgeMs), missed, problem].map(
+      (cell) => String(cell ?? '-'),
     ),
   )
   await write(

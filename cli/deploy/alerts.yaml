@@ -103,6 +103,7 @@ groups:
           max by (queue) (grapevine_queue_oldest_age_seconds) > 300
           and max by (queue) (grapevine_queue_consumers) == 0
           unless max by (queue) (grapevine_queue_holds_dead_letters)
+          unless max by (queue) (grapevine_queue_linked)
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -112,6 +113,7 @@ groups:
         expr: >-
           max by (queue) (grapevine_queue_oldest_age_seconds) > 300
           and max by (queue) (grapevine_queue_consumers) > 0
+          unless max by (queue) (grapevine_queue_linked)
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -148,6 +150,17 @@ groups:
         annotations:
           summary: 'Messages have waited for session {{ $labels.session }} for more than a day.'
           runbook_url: docs/operate/troubleshooting.md#a-session-is-abandoned
+      # An offline site raises no alert. For a site that must stay online, add a rule on grapevine_link_state.
+      - alert: GrapevineLinkStuck
+        expr: >-
+          max by (link) (grapevine_link_stuck) == 1
+          or max by (link) (grapevine_link_missed_records > 0
+          unless grapevine_link_missed_records == grapevine_link_missed_records offset 30m)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Link {{ $labels.link }} is stuck, or has missed records.'
+          runbook_url: docs/operate/troubleshooting.md#a-link-is-stuck
       - alert: GrapevineSevereEvent
         expr: increase(grapevine_events_total{type=~"damage-lost|fork|identity-shared|storage-failed"}[10m]) > 0
         labels: { severity: critical }

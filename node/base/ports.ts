@@ -10,6 +10,7 @@ import type { Tasks } from './tasks.ts'
 import type {
   ClusterInventory,
   FriendStatus,
+  LinkSummary,
   PeerEvent,
   PeerId,
   PeerStatus,
@@ -226,6 +227,7 @@ export interface Snapshot {
   /** The slots that this peer holds in each group that is open on it. */
   slots: { topic: TopicName; group: string; held: number }[]
   inventory: Omit<ClusterInventory, 'schemas' | 'connections'>
+  links: LinkSummary[]
 }
 
 /** A peer starts with `Ports<Timers>`, and adds its own tasks to the clock. */

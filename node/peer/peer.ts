@@ -225,11 +225,13 @@ class RunningPeer implements Peer {
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     const guests = this.#running.membership.list.guests()
     const ignoringAcls = broker.users.ignoringAcls()
+    const linkAddresses = this.#running.links.addresses
     return {
       id: host.id,
       name: presence.self().name,
       version,
       addresses: host.addresses(),
+      ...(linkAddresses.length > 0 && { linkAddresses }),
       data,
       mesh: this.#running.gate === undefined ? 'open' : 'secret',
       since: this.#since,
@@ -465,7 +467,8 @@ class RunningPeer implements Peer {
       broker.inventory.merged.backlogs(),
     ])
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
-    const snapshot = { status, friends, topics, shortfalls, inventory, slots: groups.slots() }
+    const links = await this.#running.links.list(inventory)
+    const snapshot = { status, friends, topics, shortfalls, inventory, links, slots: groups.slots() }
     return (await this.#assembly.ports.meter?.expose(snapshot)) ?? ''
   }
 

@@ -3,7 +3,8 @@ import { limits } from '../limits.ts'
 import type { InventoryConsumer, InventoryQueue, InventorySession, InventorySubscription } from '../types.ts'
 import { commandText } from '../wire/shell.ts'
 import type { Facts } from './facts.ts'
-import { durationText, type Finding, many, peerText, risk, wrong } from './finding.ts'
+import { capped, durationText, type Finding, many, peerText, risk, wrong } from './finding.ts'
+import { sourcesOf } from './link-backlog.ts'
 import { pushFindings } from './push.ts'
 
 type Named = { namespace: string; name: string }
@@ -11,9 +12,14 @@ type HoldersOf = (consumers: readonly InventoryConsumer[]) => string
 
 const holdersMax = 3
 
-export function backlogFindings({ inventory, stuckMs = limits.stuckMs }: Facts): Finding[] {
+export function backlogFindings({ inventory, links, stuckMs = limits.stuckMs }: Facts): Finding[] {
   if (inventory === undefined) return []
-  const { queues, subscriptions, sessions, peers } = inventory
+  const { queues, peers } = inventory
+  // `link.ts` judges what waits for a link.
+  const { ofQueue, ofSubscription, ofSession } = sourcesOf(links)
+  const consumed = queues.filter((queue) => queue.isPaused || ofQueue(queue) === undefined)
+  const subscriptions = inventory.subscriptions.filter((each) => ofSubscription(each) === undefined)
+  const sessions = inventory.sessions.filter((each) => ofSession(each) === undefined)
   const holdersOf: HoldersOf = (consumers) => {
     const most = consumers.toSorted((a, b) => (b.unacknowledged ?? 0) - (a.unacknowledged ?? 0)).slice(0, holdersMax)
     const texts = most.map((each) =>
@@ -24,29 +30,16 @@ export function backlogFindings({ inventory, stuckMs = limits.stuckMs }: Facts):
   const isOld = ({ oldestAgeMs }: { oldestAgeMs: number | undefined }) => (oldestAgeMs ?? -1) >= stuckMs
   const oldestFirst = <T extends { oldestAgeMs: number | undefined }>(items: readonly T[]) =>
     items.filter(isOld).sort((a, b) => (b.oldestAgeMs ?? 0) - (a.oldestAgeMs ?? 0))
-  return capped([
+  const findings = [
     ...queues.flatMap(pushFindings),
-    ...oldestFirst(queues).flatMap((queue) => stuckQueue(queue, holdersOf)),
+    ...oldestFirst(consumed).flatMap((queue) => stuckQueue(queue, holdersOf)),
     ...queues.flatMap(lengthFindings),
     ...queues.flatMap(deadLetterFindings),
     ...subscriptions.flatMap(unattendedGroup),
     ...oldestFirst(subscriptions).flatMap((each) => stuckSubscription(each, holdersOf)),
     ...oldestFirst(sessions).flatMap(stuckSession),
-  ])
-}
-
-/** One outage can stop thousands of queues, so each cause has only its first findings, and a sum of the others. */
-function capped(findings: readonly Finding[]): Finding[] {
-  return [...Map.groupBy(findings, ({ cause }) => cause).values()].flatMap((all) => {
-    const [next, more] = [all[limits.findingsPerCauseMax], all.length - limits.findingsPerCauseMax]
-    if (next === undefined) return all
-    const rest = {
-      ...next,
-      says: `${more} more of the same kind (${next.cause}).`,
-      advice: 'List them with `grapevine inventory`.',
-    }
-    return [...all.slice(0, limits.findingsPerCauseMax), rest]
-  })
+  ]
+  return capped(findings, 'inventory')
 }
 
 const nameText = ({ namespace, name }: Named) => (namespace === '/' ? name : `${name} in namespace ${namespace}`)

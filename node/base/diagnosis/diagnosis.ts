@@ -9,6 +9,7 @@ import { connectionFindings } from './connection.ts'
 import { diskFindings } from './disk.ts'
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
+import { linkFindings } from './link.ts'
 import { logFindings, supersededFindings } from './log.ts'
 import { resourceFindings } from './resources.ts'
 import { routerFindings } from './routers.ts'
@@ -19,6 +20,7 @@ import { workFindings } from './work.ts'
 export { consumerText } from './backlog.ts'
 export { type Facts, gatherFacts, logStatusesOf } from './facts.ts'
 export { durationText, type Finding, wrong } from './finding.ts'
+export { problemOf, totalsOf } from './link-backlog.ts'
 export { kindOf, LogLimit } from './log-limit.ts'
 
 export function findingsOf(facts: Facts): Finding[] {
@@ -32,6 +34,7 @@ export function findingsOf(facts: Facts): Finding[] {
     ...singleReplicaFindings(facts),
     ...workFindings(facts),
     ...backlogFindings(facts),
+    ...linkFindings(facts),
     ...logFindings(facts),
     ...shortfallFindings(facts),
     ...balanceFindings(facts),

@@ -5,6 +5,7 @@ import type {
   Balance,
   ClusterInventory,
   GroupSummary,
+  LinkSummary,
   LogStatus,
   Member,
   MeshPeer,
@@ -26,6 +27,7 @@ export interface Facts {
   groups?: GroupSummary[]
   queues?: QueueSummary[]
   logs?: LogStatus[]
+  links?: LinkSummary[]
   members?: Member[]
   shortfalls?: Shortfall[]
   balance?: Balance
@@ -47,7 +49,7 @@ const settleMs = 3_000
 export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
   // Taken when the other peers answer, because counting the backlog of groups and queues can take longer.
   let at = 0
-  const [status, mesh, topics, [inventory], logs, members, shortfalls, [balance]] = await Promise.all([
+  const [status, mesh, topics, [inventory], logs, members, shortfalls, [balance], links] = await Promise.all([
     peer.status(),
     peer.mesh({ timeoutMs: meshMs }).finally(() => {
       at = time.now()
@@ -58,8 +60,9 @@ export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
     orNone(() => peer.peers()),
     orNone(() => lastingShortfalls(peer, time)),
     orNone(async () => [await peer.balance()]),
+    orNone(() => peer.links.list()),
   ])
-  const facts = { status, mesh, topics, logs, members, shortfalls, balance, at }
+  const facts = { status, mesh, topics, logs, members, shortfalls, balance, links, at }
   if (inventory !== undefined) return { ...facts, inventory }
   const [groups, queues] = await Promise.all([peer.groups(), peer.queues()])
   const disk = status.data === null ? undefined : await statfs(status.data).catch(expecting(isSystemError))
@@ -83,7 +86,7 @@ export async function logStatusesOf(peer: Peer): Promise<LogStatus[]> {
   return states.flatMap((state) => (state.status === 'fulfilled' ? [state.value] : []))
 }
 
-/** Peers of earlier versions cannot list members, shortfalls or logs. */
+/** Peers of earlier versions cannot list members, shortfalls, logs or links. */
 async function orNone<T>(list: () => Promise<T[]>): Promise<T[]> {
   try {
     return await list()

@@ -1,3 +1,5 @@
+import { limits } from '../limits.ts'
+
 export interface Finding {
   /** `wrong`: something is failing now. `risk`: everything works, but a failure is likely or would lose data. */
   severity: 'wrong' | 'risk'
@@ -15,6 +17,20 @@ export function wrong(cause: string, says: string, advice: string): Finding {
 
 export function risk(cause: string, says: string, advice: string): Finding {
   return { severity: 'risk', cause, says, advice }
+}
+
+/** One outage can stop thousands of queues, so each cause has only its first findings, and a sum of the others. */
+export function capped(findings: readonly Finding[], listing: string): Finding[] {
+  return [...Map.groupBy(findings, ({ cause }) => cause).values()].flatMap((all) => {
+    const [next, more] = [all[limits.findingsPerCauseMax], all.length - limits.findingsPerCauseMax]
+    if (next === undefined) return all
+    const rest = {
+      ...next,
+      says: `${more} more of the same kind (${next.cause}).`,
+      advice: `List them with \`grapevine ${listing}\`.`,
+    }
+    return [...all.slice(0, limits.findingsPerCauseMax), rest]
+  })
 }
 
 /** Names a peer in a finding, such as `shop-1 (Ab3xYz)`. */

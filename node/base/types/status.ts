@@ -95,6 +95,8 @@ export interface PeerStatus {
   name: string | undefined
   version: string
   addresses: string[]
+  /** The addresses at which this peer accepts the links of sites. Missing without the option `linkListen`. */
+  linkAddresses?: string[]
   data: string | null
   /** `secret` if the cluster has a secret, and `open` otherwise. The secret itself is never reported. */
   mesh: string

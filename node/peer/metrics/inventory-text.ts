@@ -1,4 +1,5 @@
 /** Renders the inventory as gauges. It writes the text itself, because thousands of queues give many series. */
+import { isStuck, type LinkSources, sourcesOf, totalsOf } from '../../base/diagnosis/link-backlog.ts'
 import { limits } from '../../base/limits.ts'
 import type { Snapshot } from '../../base/ports.ts'
 
@@ -33,16 +34,21 @@ const by = (label: string, values: object): Sample[] =>
 const ageOf = ({ backlog, oldestAgeMs }: { backlog: number | undefined; oldestAgeMs: number | undefined }) =>
   backlog === undefined ? undefined : (oldestAgeMs ?? 0) / 1_000
 
-export function inventoryText({ inventory, status }: Snapshot): string {
+export function inventoryText({ inventory, links, status }: Snapshot): string {
+  // The subscriptions and sessions of links appear only in the links' series, or an offline site would raise alerts.
+  const sources = sourcesOf(links)
+  const subscriptions = inventory.subscriptions.filter((each) => sources.ofSubscription(each) === undefined)
+  const sessions = inventory.sessions.filter((each) => sources.ofSession(each) === undefined)
   return [
-    ...queueText(inventory),
-    ...logText(inventory),
-    ...sessionText(inventory),
+    ...queueText(inventory, sources),
+    ...logText({ ...inventory, subscriptions }),
+    ...sessionText({ ...inventory, sessions }),
+    ...linkText(links),
     ...peerText(inventory, status.id),
   ].join('\n')
 }
 
-function queueText({ queues }: Snapshot['inventory']): string[] {
+function queueText({ queues }: Snapshot['inventory'], { ofQueue }: LinkSources): string[] {
   // Most temporary queues have random names and are empty.
   const shown = queues.filter(({ engine, backlog }) => engine !== 'temporary' || backlog !== 0)
   const gauge = family(shown, ({ storedName }) => ({ queue: storedName }))
@@ -57,6 +63,7 @@ function queueText({ queues }: Snapshot['inventory']): string[] {
     gauge('queue_dead_letters', 'Messages in the dead-letter queue of a queue', ({ deadLetters }) => deadLetters),
     gauge('queue_max_length', 'The length limit of a queue', ({ maxLength }) => maxLength),
     gauge('queue_holds_dead_letters', '1 for a dead-letter queue', (queue) => queue.holdsDeadLetters || undefined),
+    gauge('queue_linked', '1 if a link forwards a queue', (queue) => ofQueue(queue) !== undefined || undefined),
     gauge('queue_offline', '1 if a queue on a log has no majority', (queue) =>
       queue.engine === 'log' ? queue.isOffline : undefined,
     ),
@@ -96,6 +103,28 @@ function sessionText({ sessions }: Snapshot['inventory']): string[] {
   return [
     gauge('session_backlog_records', 'Messages that wait for a durable session', ({ backlog }) => backlog),
     gauge('session_oldest_age_seconds', 'Age of the oldest message that waits for a durable session', ageOf),
+  ]
+}
+
+function linkText(links: Snapshot['links']): string[] {
+  const link = family(links, ({ name }) => ({ link: name }))
+  const directions = links.flatMap(({ name, flows }) =>
+    Array.from(
+      Map.groupBy(flows, ({ direction }) => direction),
+      ([direction, own]) => ({ name, direction, ...totalsOf(own) }),
+    ),
+  )
+  const gauge = family(directions, ({ name, direction }) => ({ link: name, direction }))
+  return [
+    link('link_state', '1 for the state of a link: connected, offline, invited or refused', ({ role, state }) => [
+      [{ role, state }, 1],
+    ]),
+    link('link_stuck', '1 if a link is refused, is used by two sites, or has a blocked flow', isStuck),
+    gauge('link_backlog_records', 'Messages that wait for a link', ({ backlog }) => backlog),
+    gauge('link_oldest_age_seconds', 'Age of the oldest message that waits for a link', ageOf),
+    gauge('link_missed_records', 'Records of logs that retention removed before a link sent them', (totals) =>
+      totals.backlog === undefined ? undefined : (totals.missed ?? 0),
+    ),
   ]
 }
 
