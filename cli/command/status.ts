@@ -25,12 +25,13 @@ async function status(options: PlaceOptions): Promise<void> {
   try {
     const state = await peer.status()
     if (options.json) return await writeJson(state)
-    const { bytes, addresses } = state
+    const { bytes, addresses, linkAddresses = [] } = state
     const rows = [
       ['id', state.id],
       ...(state.name === undefined ? [] : [['name', state.name]]),
       ['version', state.version],
       ...addresses.map((address) => ['address', address]),
+      ...linkAddresses.map((address) => ['accepts links', address]),
       ['data', state.data ?? 'in memory only'],
       ['mesh', state.mesh],
       ['state', state.state],

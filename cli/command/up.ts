@@ -41,6 +41,7 @@ const storingReasons = {
 interface Ready {
   id: string
   addresses: string[]
+  linkAddresses?: string[]
   api: string
   /** The URL of the API and the console for other machines. */
   remote?: string
@@ -75,7 +76,7 @@ async function up(options: UpOptions): Promise<void> {
   const served = new Map<ListenerOptions, Server>()
   try {
     // Uses the resolved directory, because the given path may point elsewhere by the time the peer stops.
-    const { id, addresses, data, mesh } = await peer.status()
+    const { id, addresses, linkAddresses, data, mesh } = await peer.status()
     if (file !== undefined) await started(applyAtStart(peer, file), stop)
     for (const listener of listeners) served.set(listener, await serve(peer, listener))
     // These open last, because their answers tell `grapevine wait` and probes that the peer is ready.
@@ -85,6 +86,7 @@ async function up(options: UpOptions): Promise<void> {
     const ready = {
       id,
       addresses,
+      linkAddresses,
       api: gateway.address,
       remote: gateway.remote,
       page: gateway.link(),
@@ -227,13 +229,14 @@ async function tellUnreached(peer: Peer, stop: AbortSignal): Promise<void> {
 }
 
 function greet(
-  { id, addresses, api, remote, page, data, mesh, monitor, serves = {} }: Ready,
+  { id, addresses, linkAddresses = [], api, remote, page, data, mesh, monitor, serves = {} }: Ready,
   token: string,
   isDefault: boolean,
 ): void {
   const start = process.env.npm_lifecycle_event === 'start' ? 'node_modules/.bin/node cli/main.ts' : 'grapevine'
   note(`${paint('green', 'This is peer')} ${paint('bold', id)}`)
   for (const address of addresses) note(`  at      ${address}`)
+  for (const address of linkAddresses) note(`  links   ${address}`)
   note(`  data    ${data ?? 'in memory only'}`)
   note(`  cluster ${mesh === 'secret' ? 'only peers with the same secret' : 'open to all peers without a secret'}`)
   note(`  api     ${api}`)
