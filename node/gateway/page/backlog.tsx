@@ -1,5 +1,12 @@
 /** Shows on the overview page which messages have waited longest in the whole cluster, why, and who holds them. */
-import type { ClusterInventory, InventoryConsumer, InventoryItem, InventoryQueue } from '../../base/types.ts'
+import { sourcesOf } from '../../base/diagnosis/link-backlog.ts'
+import type {
+  ClusterInventory,
+  InventoryConsumer,
+  InventoryItem,
+  InventoryQueue,
+  LinkSummary,
+} from '../../base/types.ts'
 import { linkTo } from './address.ts'
 import { Holders, sourceLinkOf } from './consumers.tsx'
 import { NamespaceTag } from './parts.tsx'
@@ -18,11 +25,21 @@ export interface Backlog extends Pick<InventoryItem, 'name' | 'namespace' | 'old
 const listedMax = 10
 const kinds = { group: 'topic group', 'log-group': 'log group', subscription: 'subscription' } as const
 
-export function backlogsOf({ queues, subscriptions, sessions }: ClusterInventory): Backlog[] {
+export function backlogsOf({ queues, subscriptions, sessions }: ClusterInventory, links?: LinkSummary[]): Backlog[] {
+  const { ofQueue, ofSubscription, ofSession } = sourcesOf(links)
+  const forLink = (name: string | undefined) =>
+    name === undefined ? undefined : { link: linkTo('links', name), why: `Waiting for link ${name}`, consumers: [] }
   return [
     ...queues.map((queue): Backlog => {
       const link = linkTo('queues', queue.storedName)
-      return { ...queue, kind: 'queue', link, records: queue.backlog, why: stateOf(queue) }
+      return {
+        ...queue,
+        kind: 'queue',
+        link,
+        records: queue.backlog,
+        why: stateOf(queue),
+        ...(!queue.isPaused && forLink(ofQueue(queue))),
+      }
     }),
     ...subscriptions.map(
       (each): Backlog => ({
@@ -32,6 +49,7 @@ export function backlogsOf({ queues, subscriptions, sessions }: ClusterInventory
         link: sourceLinkOf(each),
         records: each.backlog,
         why: each.kind === 'subscription' ? 'Not yet read' : progressOf(each.consumers, each.acknowledgedPerSecond),
+        ...forLink(ofSubscription(each)),
       }),
     ),
     ...sessions.map(
@@ -42,6 +60,7 @@ export function backlogsOf({ queues, subscriptions, sessions }: ClusterInventory
         records: session.backlog,
         why: session.offlineMs === undefined ? 'Connected' : `Offline for ${duration(session.offlineMs)}`,
         consumers: [],
+        ...forLink(ofSession(session)),
       }),
     ),
   ]

@@ -11,6 +11,7 @@ import { Exchange, Exchanges } from './exchanges.tsx'
 import { Group } from './group.tsx'
 import { Groups } from './groups.tsx'
 import icon from './icon.svg'
+import { Link, Links } from './links.tsx'
 import { Log } from './log.tsx'
 import { LogGroup } from './log-group.tsx'
 import { Logs } from './logs.tsx'
@@ -39,6 +40,7 @@ import { Users } from './users.tsx'
 const views: Record<string, (names: (string | undefined)[]) => VNode> = {
   overview: () => <Overview />,
   peers: ([id]) => <Peers id={id} />,
+  links: ([name]) => (name === undefined ? <Links /> : <Link key={name} name={name} />),
   topics: ([name]) => (name === undefined ? <Topics /> : <Topic key={name} name={name} />),
   queues: ([name]) => (name === undefined ? <Queues /> : <Queue key={name} name={name} />),
   exchanges: ([name]) => (name === undefined ? <Exchanges /> : <Exchange key={name} name={name} />),
@@ -74,7 +76,7 @@ const views: Record<string, (names: (string | undefined)[]) => VNode> = {
 function isShown(view: string): boolean {
   return view === 'users'
     ? isAdministrator()
-    : seesCluster() || !['peers', 'events', 'settings', 'records'].includes(view)
+    : seesCluster() || !['peers', 'links', 'events', 'settings', 'records'].includes(view)
 }
 
 function viewOf(view: string, names: string[]): VNode | undefined {

@@ -9,7 +9,7 @@ import { type KnownPeer, peerLabel, useKnownPeers, useMembers } from './cluster.
 import { seesCluster } from './me.ts'
 import { Empty, Named, Title } from './parts.tsx'
 import { PeerTable } from './peers.tsx'
-import { trouble, useInventory, useLogs, usePolled } from './state.ts'
+import { trouble, useInventory, useLinks, useLogs, usePolled } from './state.ts'
 import { Table } from './table.tsx'
 import { bytes, count, many, rate, sum } from './text.ts'
 
@@ -20,7 +20,8 @@ export function Overview() {
   const members = useMembers()
   const peers = useKnownPeers()
   const inventory = useInventory()
-  const backlogs = inventory && backlogsOf(inventory)
+  const links = useLinks()
+  const backlogs = inventory && backlogsOf(inventory, links)
   if (!seesCluster())
     return (
       <>

@@ -1,7 +1,14 @@
 /** Polls the API of the peer. Each path is polled only while a view that needs its data is open. */
 import { type Signal, signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import type { ClusterInventory, ExchangeSummary, GroupSummary, PeerStatus, QueueSummary } from '../../base/types.ts'
+import type {
+  ClusterInventory,
+  ExchangeSummary,
+  GroupSummary,
+  LinkSummary,
+  PeerStatus,
+  QueueSummary,
+} from '../../base/types.ts'
 import type { LogsJson } from '../http/api/page.ts'
 import { ApiError, get } from './api.ts'
 import { isAdministrator, seesCluster } from './me.ts'
@@ -71,6 +78,7 @@ export const useQueue = (name: string) => usePolled<QueueSummary[]>(`/v1/queues?
 export const useGroups = (topic?: string) =>
   usePolled<GroupSummary[]>(topic === undefined ? '/v1/groups' : `/v1/groups?${new URLSearchParams({ topic })}`)
 export const useExchanges = () => usePolled<ExchangeSummary[]>('/v1/exchanges')
+export const useLinks = () => usePolled<LinkSummary[]>('/v1/links', 4_000)
 export const useLogs = () => usePolled<LogsJson>('/v1/logs/status', 4_000)
 
 type Merge = ((now: unknown, before: unknown) => unknown) | undefined
@@ -78,7 +86,7 @@ type Merge = ((now: unknown, before: unknown) => unknown) | undefined
 /** Views share their parts, so a view can contain a part that this user may not see. That part then has no data. */
 function mayAsk(path: string): boolean {
   if (path === '/v1/users') return isAdministrator()
-  return seesCluster() || !/^\/v1\/(peers|mesh|health|history\?of=(total|peer)$)/.test(path)
+  return seesCluster() || !/^\/v1\/(peers|links|mesh|health|history\?of=(total|peer)$)/.test(path)
 }
 
 function pollOf(path: string, merge: Merge): Poll {
