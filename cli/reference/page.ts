@@ -18,6 +18,7 @@ const background: Readonly<Record<string, string>> = {
   Namespaces: '[Security](../operate/security.md)',
   Subjects: '[Subjects](../concepts/subjects.md)',
   Schemas: '[Schemas](../concepts/schemas.md)',
+  Links: '[Sites](../operate/sites.md)',
   Definitions: '[Definitions](../start/definitions.md)',
   Development: '[Development and CI](../start/development.md)',
   Tools: '[Simulator](../internals/simulator.md) and [Performance](performance.md)',

@@ -20,14 +20,12 @@ export function forwardingKinds(parts: DefinitionParts): Record<string, Kind> {
     subjectLogBindings: kindOf(subjectLogBinding, {
       id: ['namespace', 'filter', 'log', 'selector'],
       list: () =>
-        subjectLogs
-          .list()
-          .map(({ log, filter, where }) => ({
-            namespace: namespaceOf(log),
-            filter,
-            log: nameOf(log),
-            selector: where,
-          })),
+        subjectLogs.list().map(({ log, filter, where }) => ({
+          namespace: namespaceOf(log),
+          filter,
+          log: nameOf(log),
+          selector: where,
+        })),
       check({ namespace, log, selector }, _, lookup) {
         requireDefined(lookup, 'logs', { namespace, name: log }, 'log')
         if (selector !== undefined) parseSelector(selector)
