@@ -35,7 +35,7 @@ export interface NetworkOptions {
   resetAfterMs?: number
 }
 
-/** A simulated process, from its start to its end. It listens at `/memory/NAME`, and for links at `/memory/NAME:links`. */
+/** A simulated process, from start to end. It listens at `/memory/NAME`, and for links at `/memory/NAME:links`. */
 export type SimHost = Actor
 
 interface Listening {

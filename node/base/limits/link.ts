@@ -17,7 +17,7 @@ export const linkLimits = {
   forwardRetryMsMax: 4 * second,
   /** The lease of the peer that dials a hub or forwards a queue. Another peer takes over when it ends. */
   forwardLeaseMs: 5 * second,
-  /** How long the forwarding of a queue waits for the messages that a failed peer has in flight, to keep their order. */
+  /** How long a forwarded queue waits for the messages that a failed peer has in flight, to keep their order. */
   forwardTakeoverMs: 60 * second,
   /**
    * The ranges of positions that a destination remembers for each flow: at least the minimum, and up to the maximum

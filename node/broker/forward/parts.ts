@@ -4,7 +4,7 @@ import type { Clock } from '../../base/ports.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
-import type { Leases } from '../../messaging/forward/leases.ts'
+import type { Leases } from '../../messaging/forward/task-leases.ts'
 import type { DefinitionParts } from '../definitions/kind.ts'
 import type { Scope } from '../scope.ts'
 

@@ -69,16 +69,17 @@ export async function openSubjectSource(
   return source
 }
 
-class SubjectSource implements Source {
+type Taken = Parcel & { readonly id: string }
+
+class SubjectSource implements Source<Taken> {
   readonly #parts: ForwardParts
   readonly #cursor: SubjectCursor
   readonly #session: Session
   readonly #reading: SessionReading
-  readonly #ids = new WeakMap<Parcel, string>()
   readonly #arrival = new Wakeup()
   /** The ids of the messages that the previous owner left unacknowledged. They go first. */
   readonly #toResend: string[]
-  #waiting: Parcel[] = []
+  #waiting: Taken[] = []
   #bytes = 0
 
   constructor(parts: ForwardParts, cursor: SubjectCursor, claimed: { session: Session; reading: SessionReading }) {
@@ -99,15 +100,14 @@ class SubjectSource implements Source {
 
   add(message: SubjectMessage): void {
     const { id, feed, place: position, name: key, value, headers, time, isRetained } = message
-    const parcel = { origin: isRetained ? retainedOrigin + feed : feed, position, key, value, headers, time }
+    const parcel = { origin: isRetained ? retainedOrigin + feed : feed, position, key, value, headers, time, id }
     this.#reading.held.add(id)
-    this.#ids.set(parcel, id)
     this.#waiting.push(parcel)
     this.#bytes += value.length
     this.#arrival.wake()
   }
 
-  async take(max: number): Promise<Parcel[]> {
+  async take(max: number): Promise<Taken[]> {
     for (let id = this.#toResend.at(-1); id !== undefined && !this.#isFull; id = this.#toResend.at(-1)) {
       const message = await this.#reading.heldMessage(id)
       this.#toResend.pop()
@@ -123,13 +123,13 @@ class SubjectSource implements Source {
   }
 
   /** A lost acknowledgement only repeats messages, so the session is saved at leisure. */
-  async ack(parcels: readonly Parcel[]): Promise<void> {
-    for (const parcel of parcels) this.#reading.held.delete(this.#ids.get(parcel) as string)
+  async ack(parcels: readonly Taken[]): Promise<void> {
+    for (const { id } of parcels) this.#reading.held.delete(id)
     this.#session.saveSoon()
     this.#resume()
   }
 
-  async reject(parcel: Parcel): Promise<void> {
+  async reject(parcel: Taken): Promise<void> {
     const { deadLetter: to, key: group } = this.#cursor
     const headers = { ...parcel.headers, [subjectHeaders.name]: parcel.key as string }
     await sendDeadLetter(this.#parts.topics, { to, group }, { value: parcel.value, headers })

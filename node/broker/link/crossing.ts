@@ -40,15 +40,16 @@ export class Crossing {
   readonly #channel: Channel
   /** Consecutive messages often share their headers. */
   #last: { given: Headers; place: string; result: Headers | undefined } | undefined
+  #fitting: Headers | undefined
 
   constructor(border: Border, channel: Channel) {
     this.#border = border
     this.#channel = channel
   }
 
-  /** Returns undefined for a copy that the other mesh has seen. Throws `InvalidOption` for such a message of a queue. */
+  /** Returns undefined for a copy that the other mesh has seen. In a queue, throws `InvalidOption` instead. */
   outgoing(parcel: Parcel, now: number): Parcel | undefined {
-    const headers = this.#convert(parcel, this.#border.otherMesh, (given, place, path) => {
+    const headers = this.#convert(parcel.headers, parcel.key, this.#border.otherMesh, (given, place, path) => {
       const own = withTimes(given, (time) => Math.max(1, Math.ceil(time - now)))
       // The destination applies its own retention period.
       if (retainedIn(given) !== undefined && retainedIn(given)?.ownMs === undefined) delete own[expires]
@@ -56,7 +57,8 @@ export class Crossing {
       if (path.length > 0) own[linkHeaders.via] = [place, ...path].join(' ')
       return own
     })
-    return headers && { ...parcel, headers }
+    const { origin, position, value, key, time, partition, exact } = parcel
+    return headers && { origin, position, value, key, headers, time, partition, exact }
   }
 
   /** Like `outgoing`. */
@@ -64,7 +66,7 @@ export class Crossing {
     const { link, mesh, otherMesh } = this.#border
     const { kind } = this.#channel
     const content = kind === 'log' ? given : unpackContent(given)
-    const headers = this.#convert({ ...given, ...content }, mesh, (all, place, path) => {
+    const headers = this.#convert(content.headers, given.key, mesh, (all, place, path) => {
       const own = withTimes(withoutProvenance(all), (ms) => Math.ceil(now + ms))
       for (const name in own) if (spent.has(name) || isStamp(name)) delete own[name]
       for (const name of keptProvenance[kind]) if (all[name] !== undefined) own[name] = all[name]
@@ -72,9 +74,16 @@ export class Crossing {
     })
     if (headers === undefined) return undefined
     const { origin, position, key, time, partition, exact } = given
-    if (kind !== 'log') return { origin, position, key, ...packContent({ value: content.value, headers }) }
+    if (kind !== 'log') {
+      const whole = { value: content.value, headers }
+      const packed = headers === this.#fitting ? whole : packContent(whole)
+      if (packed === whole) this.#fitting = headers
+      return { origin, position, key, value: packed.value, headers: packed.headers }
+    }
     const isFree = (name: string) => !name.startsWith(ownPrefix) && !isStamp(name)
-    const kept = exact && { ...exact, headers: exact.headers.filter(([name]) => isFree(bytesOf(name))) }
+    const kept = exact?.headers.length
+      ? { ...exact, headers: exact.headers.filter(([name]) => isFree(bytesOf(name))) }
+      : exact
     return { origin, position, key, time, partition, exact: kept, value: given.value, headers }
   }
 
@@ -83,12 +92,13 @@ export class Crossing {
    * headers to a reply thus begins a new path.
    */
   #convert(
-    { headers: given, key = '' }: Parcel,
+    given: Headers,
+    key: string | undefined,
     entered: string,
     convert: (given: Headers, place: string, path: string[]) => Headers,
   ): Headers | undefined {
     const { kind, id } = this.#channel
-    const name = kind === 'subject' ? `subject:${key}` : id
+    const name = kind === 'subject' ? `subject:${key ?? ''}` : id
     if (this.#last?.given !== given || this.#last.place !== name) {
       const place = hash('sha256', name, 'base64url').slice(0, 6)
       const [written, ...meshes] = given[linkHeaders.via]?.split(' ', hopsMax + 1) ?? []

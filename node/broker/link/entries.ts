@@ -1,9 +1,10 @@
-/** The registry entries of links, and the invite. Each entry has one kind of writer, so that no write undoes another. */
+/** The registry entries of links, and the invite. Each has one kind of writer, so that no write undoes another. */
 import { hash } from 'node:crypto'
 import { z } from 'zod'
 import { GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { jsonOf } from '../../base/wire/json.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { addressOf, peerOf } from '../../network/host/address.ts'
 import type { ForwardParts } from '../forward/parts.ts'
 import { Table } from '../forward/table.ts'
@@ -57,8 +58,14 @@ export function randomText({ random }: ForwardParts, bytes: number): string {
 
 /** Returns the id that names this cluster to other clusters. Rejects with `NoMajority`. */
 export async function meshIdOf(parts: ForwardParts): Promise<string> {
-  const known = mesh.get(parts, 'id')
-  if (known !== undefined) return known
+  const choose = () => chooseMeshId(parts).finally(() => choices.delete(parts.claims))
+  return mesh.get(parts, 'id') ?? getOrAdd(choices, parts.claims, choose)
+}
+
+/** Concurrent claims of one name would delay each other. */
+const choices = new WeakMap<object, Promise<string>>()
+
+async function chooseMeshId(parts: ForwardParts): Promise<string> {
   const id = await agreed(parts, 'link-mesh', randomText(parts, 12))
   await mesh.put(parts, 'id', id)
   return id

@@ -1,4 +1,4 @@
-/** Keeps a site connected to one hub. The peers of the site take turns under a lease, so one of them dials at a time. */
+/** Keeps a site connected to one hub. Its peers take turns under a lease, so one of them dials at a time. */
 import { raceSignal, Serial } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { WireError } from '../../base/wire/error.ts'

@@ -30,8 +30,11 @@ export interface Depositor {
   readonly isOrdered: boolean
 }
 
-/** Without `data`, the leader forgets the depositor. */
-const depositCall: LeaderCall<Depositor & { data?: Uint8Array[] }, { count: number; closure?: string }> = {
+/** A leader on another peer gets the parcels as `data`. Without any, the leader forgets the depositor. */
+const depositCall: LeaderCall<
+  Depositor & { parcels?: readonly Parcel[]; data?: Uint8Array[] },
+  { count: number; closure?: string }
+> = {
   name: 'deposit',
 }
 
@@ -47,9 +50,10 @@ export class Deposits {
 
   constructor(logs: Context) {
     this.#logs = logs
-    logs.calls.serve(depositCall, (replica, { data, ...depositor }) =>
-      data?.[0] === undefined ? forget(replica, depositor) : this.#answer(replica, depositor, decodeParcels(data[0])),
-    )
+    logs.calls.serve(depositCall, (replica, { data, parcels, ...depositor }) => {
+      const given = data?.[0] === undefined ? parcels : decodeParcels(data[0])
+      return given === undefined ? forget(replica, depositor) : this.#answer(replica, depositor, given)
+    })
   }
 
   /** The parcels must have the headers of the queue's rules. */
@@ -68,10 +72,13 @@ export class Deposits {
       const bytes = exact === undefined ? key : exact.key === null ? undefined : Buffer.from(exact.key, 'latin1')
       return bytes === undefined ? partition % partitions : partitionOfKey(bytes, entry)
     }
+    let last: [origin: string | undefined, named: string] = [undefined, '']
     const check = (parcel: Parcel) => {
       requireBlockSize(parcel)
       // When the log grows, a key moves to a partition that may have later positions of other keys.
-      const named = { ...parcel, origin: `${parcel.origin}/${partitions}` }
+      if (last[0] !== parcel.origin) last = [parcel.origin, `${parcel.origin}/${partitions}`]
+      const { position, value, key, headers, time, partition, exact } = parcel
+      const named = { origin: last[1], position, value, key, headers, time, partition, exact }
       return this.#isTombstone(entry, parcel) ? named : this.#checked(name, named)
     }
     return preparing(check, async (parcels) => {
@@ -105,7 +112,10 @@ export class Deposits {
     let stored = 0
     // The headers that were added on the way can make a batch too large.
     for (const { parcels } of batchesOf(all)) {
-      const request = { ...depositor, data: [encodeParcels(parcels)] }
+      const request = (isLocal: boolean) => ({
+        ...depositor,
+        ...(isLocal ? { parcels } : { data: [encodeParcels(parcels)] }),
+      })
       const { count, closure = '' } = await this.#logs.calls.ask(topic, depositCall, request, limits.forwardPatienceMs)
       stored += count
       if (count < parcels.length) return { count: stored, problem: `${what} ${closures[closure] ?? 'is full'}` }
@@ -113,7 +123,7 @@ export class Deposits {
     return { count: stored }
   }
 
-  async #answer(replica: Replica, { name, isOrdered }: Depositor, parcels: Parcel[]) {
+  async #answer(replica: Replica, { name, isOrdered }: Depositor, parcels: readonly Parcel[]) {
     const { queues, hooks, entries, me } = this.#logs
     const isQueue = queues.catalog.byTopic.has(replica.topic)
     const leader = isQueue ? queues.leaderOf(replica) : undefined
@@ -161,17 +171,20 @@ export class Deposits {
   #blockOf(entry: LogEntry, parcels: readonly Parcel[]): Uint8Array {
     const now = Math.floor(this.#logs.clock.now())
     const bytesOf = (text: string | null) => (text === null ? null : Buffer.from(text, 'latin1'))
+    const encoded = new Map<Parcel['headers'], BlockRecord['headers']>()
+    const encode = (headers: Parcel['headers']) =>
+      Object.entries(headers).map(([name, text]) => [Buffer.from(name), Buffer.from(text)] as const)
     const records = parcels.map((parcel, offset): BlockRecord => {
       const { key, value, headers, exact, time = now } = parcel
+      const own = getOrAdd(encoded, headers, () => encode(headers))
       return {
         offset,
         time,
         key: exact === undefined ? (key === undefined ? null : keyBytesOf(key)) : bytesOf(exact.key),
         value: this.#isTombstone(entry, parcel) ? null : value,
-        headers: [
-          ...(exact?.headers ?? []).map(([name, text]) => [Buffer.from(name, 'latin1'), bytesOf(text)] as const),
-          ...Object.entries(headers).map(([name, text]) => [Buffer.from(name), Buffer.from(text)] as const),
-        ],
+        headers: exact?.headers.length
+          ? [...exact.headers.map(([name, text]) => [Buffer.from(name, 'latin1'), bytesOf(text)] as const), ...own]
+          : own,
       }
     })
     return encodeBlock(records, { first: 0, next: records.length })

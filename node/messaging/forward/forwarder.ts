@@ -1,6 +1,6 @@
 /**
  * Moves messages from a source to a destination, in order, and acknowledges each only after the destination has
- * confirmed it. After any failure, it returns the other messages and opens both ends again. See docs/internals/links.md.
+ * confirmed it. After any failure, it returns the others and opens both ends again. See docs/internals/links.md.
  *
  * - `queue-source.ts`, `topic-source.ts` and `log-source.ts` are sources, and `broker/forward/` has that of subjects.
  * - `destination.ts` has what all destinations share. `deposits.ts` stores each message once in a log or its queue.
@@ -12,12 +12,13 @@ import type { Clock } from '../../base/ports.ts'
 import { awaitedElsewhere, diskErrors, type Expected } from '../../base/tasks.ts'
 import { batchesOf, type Parcel } from './parcel.ts'
 
-export interface Source {
+/** A source gets back the parcels that it has handed out, so it can keep its own fields in them. */
+export interface Source<Taken extends Parcel = Parcel> {
   /** Waits for messages. At most one call is pending, and none follows `close`. */
-  take(max: number): Promise<readonly Parcel[]>
-  ack(parcels: readonly Parcel[]): Promise<unknown>
+  take(max: number): Promise<readonly Taken[]>
+  ack(parcels: readonly Taken[]): Promise<unknown>
   /** Makes the message a dead letter. */
-  reject(parcel: Parcel, reason: string): Promise<unknown>
+  reject(parcel: Taken, reason: string): Promise<unknown>
   /** Returns the unsettled messages to their places. */
   close(): Promise<unknown>
 }

@@ -8,6 +8,10 @@ import type { Content, Parcel } from './parcel.ts'
 
 export type LogSourceRecord = DeliveredLogRecord<Uint8Array>
 
+interface Taken extends Parcel {
+  readonly record: LogSourceRecord
+}
+
 export interface LogSourceOptions {
   /** The id of the log. */
   readonly id: string
@@ -17,12 +21,10 @@ export interface LogSourceOptions {
   contentOf(record: LogSourceRecord): Content
 }
 
-export function openLogSource({ id, group, origins, contentOf }: LogSourceOptions): Source {
+export function openLogSource({ id, group, origins, contentOf }: LogSourceOptions): Source<Taken> {
   const consumer = group.forward()
   const held = new Set<LogSourceRecord>()
-  const records = new WeakMap<Parcel, LogSourceRecord>()
-  const settled = (parcel: Parcel) => {
-    const record = records.get(parcel) as LogSourceRecord
+  const settled = ({ record }: Taken) => {
     held.delete(record)
     return record
   }
@@ -50,9 +52,8 @@ export function openLogSource({ id, group, origins, contentOf }: LogSourceOption
         const { partition, offset, seek, redriven } = record
         // A seek and a redrive ask for a record again, so the destination must not know it.
         const origin = `${named.get(partition)?.(offset)}.${seek}${redriven === undefined ? '' : '.redriven'}`
-        const parcel = { ...contentOf(record), origin, position: redriven ?? offset }
-        records.set(parcel, record)
-        return parcel
+        const { value, key, headers, time, partition: to, exact } = contentOf(record)
+        return { origin, position: redriven ?? offset, value, key, headers, time, partition: to, exact, record }
       })
     },
     ack: (parcels) => Promise.all(parcels.map((parcel) => settled(parcel).ack())),

@@ -1,5 +1,4 @@
 /** A message on its way from a source to a destination, and the encoding of such messages between peers. */
-import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { Headers } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
@@ -23,30 +22,55 @@ export interface Parcel extends Content {
 }
 
 /** The parts of a Kafka record that text cannot hold. Each character stands for one byte. */
-export type Exact = z.infer<typeof exact>
+export interface Exact {
+  readonly key: string | null
+  readonly isNull: boolean
+  readonly headers: readonly (readonly [name: string, text: string | null])[]
+}
 
-const exact = z.object({
-  key: z.string().nullable(),
-  isNull: z.boolean(),
-  headers: z.array(z.tuple([z.string(), z.string().nullable()])),
-})
-const count = z.int().min(0)
 /** An origin or headers of 0 are those of the previous parcel. */
-const descriptions = z
-  .array(
-    z.object({
-      o: z.string().max(200).or(z.literal(0)),
-      p: count,
-      n: count,
-      h: z.record(z.string(), z.string()).or(z.literal(0)),
-      k: z.string().optional(),
-      t: z.int().min(-1).optional(),
-      r: count.optional(),
-      x: exact.optional(),
-    }),
+interface Description {
+  o: string | 0
+  p: number
+  n: number
+  h: Headers | 0
+  k?: string
+  t?: number
+  r?: number
+  x?: Exact
+}
+
+const originCharsMax = 200
+const isFrom = (least: number, value: unknown) => Number.isSafeInteger(value) && (value as number) >= least
+
+/** A schema would take a fifth of the receiver's time. */
+function isDescription(given: unknown): given is Description {
+  const { o, p, n, h, k, t, r, x } = Object(given)
+  return (
+    (o === 0 || (typeof o === 'string' && o.length <= originCharsMax)) &&
+    isFrom(0, p) &&
+    isFrom(0, n) &&
+    (h === 0 || isHeaders(h)) &&
+    (k === undefined || typeof k === 'string') &&
+    (t === undefined || isFrom(-1, t)) &&
+    (r === undefined || isFrom(0, r)) &&
+    (x === undefined || isExact(x))
   )
-  .min(1)
-  .max(limits.forwardWindowMax)
+}
+
+function isHeaders(given: unknown): boolean {
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) return false
+  for (const name in given) if (typeof (given as Headers)[name] !== 'string') return false
+  return true
+}
+
+const isText = (given: unknown) => given === null || typeof given === 'string'
+const isPair = (given: unknown) => Array.isArray(given) && typeof given[0] === 'string' && isText(given[1])
+
+function isExact(given: unknown): boolean {
+  const { key, isNull, headers } = Object(given)
+  return isText(key) && typeof isNull === 'boolean' && Array.isArray(headers) && headers.every(isPair)
+}
 
 /** Returns the length of a JSON array with four bytes, that array, and then the values. */
 export function encodeParcels(parcels: readonly Parcel[]): Buffer {
@@ -63,8 +87,9 @@ export function encodeParcels(parcels: readonly Parcel[]): Buffer {
 /** The values are views of `bytes`. Throws `WireError`. */
 export function decodeParcels(bytes: Uint8Array): Parcel[] {
   let end = 4 + (bytes.length < 4 ? 0 : buffer(bytes).readUInt32BE(0))
-  const described = jsonOf(bytes.subarray(4, end), descriptions)
-  if (described === undefined) throw new WireError('the messages of a batch are malformed')
+  const described = jsonOf(bytes.subarray(4, end))
+  const isList = Array.isArray(described) && described.length > 0 && described.length <= limits.forwardWindowMax
+  if (!isList || !described.every(isDescription)) throw new WireError('the messages of a batch are malformed')
   let [origin, headers] = ['', {} as Headers]
   const parcels = described.map(({ o, p, n, h, k, t, r, x }) => {
     origin = o || origin

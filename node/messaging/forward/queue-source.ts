@@ -9,9 +9,9 @@ import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import type { QueueLogs } from '../queue/log/catalog.ts'
 import type { PublicQueue } from '../queue/queue.ts'
 import { FlowBlocked, pause, type Source } from './forwarder.ts'
-import type { Leases } from './leases.ts'
 import type { Origins } from './origins.ts'
 import type { Parcel } from './parcel.ts'
+import type { Leases } from './task-leases.ts'
 
 export interface QueueSourceParts {
   readonly clock: Clock
@@ -22,6 +22,7 @@ export interface QueueSourceParts {
 }
 
 type Delivered = DeliveredRecord<Uint8Array>
+type Taken = Parcel & { readonly record: Delivered }
 const lookMs = 250
 
 /** `flow` names the lease. */
@@ -55,12 +56,11 @@ async function awaitReturns(clock: Clock, queue: PublicQueue<Uint8Array>, signal
   }
 }
 
-class QueueSource implements Source {
+class QueueSource implements Source<Taken> {
   readonly #parts: QueueSourceParts
   readonly #queue: PublicQueue<Uint8Array>
   readonly #run: AbortController
   readonly #release: () => Promise<void>
-  readonly #records = new Map<Parcel, Delivered>()
   /** The unsettled messages, each with the time at which its visibility timeout began. */
   readonly #held = new Map<Delivered, number>()
   #extending: Timer | undefined
@@ -78,7 +78,7 @@ class QueueSource implements Source {
     this.#release = release
   }
 
-  async take(max: number): Promise<Parcel[]> {
+  async take(max: number): Promise<Taken[]> {
     const receiving = this.#receive(max)
     this.#receiving = receiving.catch(awaitedElsewhere)
     const records = await receiving
@@ -89,23 +89,16 @@ class QueueSource implements Source {
     return records.map((record) => {
       const { feed, index: position, value, key, headers } = record
       if (originOf === undefined && isLogFeed(feed)) throw new FlowBlocked(`queue ${record.topic} was deleted`)
-      const parcel = {
-        origin: originOf && feed === log?.feed ? originOf(position) : feed,
-        position,
-        value,
-        key,
-        headers,
-      }
-      this.#records.set(parcel, record)
-      return parcel
+      const origin = originOf && feed === log?.feed ? originOf(position) : feed
+      return { origin, position, value, key, headers, record }
     })
   }
 
-  ack(parcels: readonly Parcel[]): Promise<unknown> {
+  ack(parcels: readonly Taken[]): Promise<unknown> {
     return Promise.all(parcels.map((parcel) => this.#settled(parcel).ack()))
   }
 
-  reject(parcel: Parcel): Promise<unknown> {
+  reject(parcel: Taken): Promise<unknown> {
     return this.#settled(parcel).reject()
   }
 
@@ -127,9 +120,7 @@ class QueueSource implements Source {
     return records
   }
 
-  #settled(parcel: Parcel): Delivered {
-    const record = this.#records.get(parcel) as Delivered
-    this.#records.delete(parcel)
+  #settled({ record }: Taken): Delivered {
     this.#held.delete(record)
     return record
   }

@@ -7,12 +7,14 @@ import type { Topics } from '../topic/topics.ts'
 import { FlowBlocked, type Source } from './forwarder.ts'
 import type { Content, Parcel } from './parcel.ts'
 
-export async function openTopicSource(topics: Topics, topic: TopicName, name: string): Promise<Source> {
+export async function openTopicSource(
+  topics: Topics,
+  topic: TopicName,
+  name: string,
+): Promise<Source<Parcel & { ack(): Promise<void> }>> {
   const subscription = topics.own<Uint8Array>(topic, codecOf('bytes')).subscribe({ name, from: 'earliest' })
   await subscription.ready
   const batches = subscription.batches()[Symbol.asyncIterator]()
-  const acks = new WeakMap<Parcel, () => Promise<void>>()
-  const ackOf = (parcel: Parcel) => acks.get(parcel)?.()
   let read: Message<Uint8Array>[] = []
   return {
     async take(max) {
@@ -21,16 +23,19 @@ export async function openTopicSource(topics: Topics, topic: TopicName, name: st
         if (next.done) throw new FlowBlocked(`the subscription to topic ${topic} has ended`)
         read = next.value
       }
-      return read.splice(0, max).map(({ feed, index, value, key, headers, ack }) => {
-        const parcel = { origin: feed, position: index, value, key, headers }
-        acks.set(parcel, ack)
-        return parcel
-      })
+      return read.splice(0, max).map(({ feed, index, value, key, headers, ack }) => ({
+        origin: feed,
+        position: index,
+        value,
+        key,
+        headers,
+        ack,
+      }))
     },
-    ack: (parcels) => Promise.all(new Set(parcels.map(ackOf))),
+    ack: (parcels) => Promise.all(new Set(parcels.map(({ ack }) => ack()))),
     async reject(parcel) {
       await sendDeadLetter(topics, { to: `${topic}.dead`, group: name }, parcel)
-      await ackOf(parcel)
+      await parcel.ack()
     },
     close: () => subscription.close(),
   }

@@ -5,7 +5,7 @@ import type { DefinitionParts } from '../../broker/definitions/kind.ts'
 import { SubjectLogs } from '../../broker/forward/subject-logs.ts'
 import { Links } from '../../broker/link/links.ts'
 import { anybody } from '../../broker/permissions.ts'
-import { Leases } from '../../messaging/forward/leases.ts'
+import { Leases } from '../../messaging/forward/task-leases.ts'
 import type { Assembly, Modules, NetworkModules } from './assembly.ts'
 
 export function assembleForwarding(

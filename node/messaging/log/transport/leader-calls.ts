@@ -55,7 +55,7 @@ export class LeaderCalls {
   ask<R, A extends object>(
     topic: TopicName,
     { name }: LeaderCall<R, A>,
-    request: R | (() => R),
+    request: R | ((isLocal: boolean) => R),
     timeoutMs: number,
   ): Promise<A> {
     if (this.#isClosed) return Promise.reject(closedError())
@@ -125,7 +125,7 @@ export class LeaderCalls {
     if (leader === pending.sentTo) return
     pending.sentTo = leader
     if (leader === undefined) return
-    const request = typeof pending.request === 'function' ? pending.request() : pending.request
+    const request = typeof pending.request === 'function' ? pending.request(leader === me) : pending.request
     if (leader === me) this.#handle(topic, name, request, (answer) => this.#onAnswer(leader, id, answer))
     else if (!remotes?.send(leader, topic, { type: 'call', id, name, ...encoded(request) })) pending.sentTo = undefined
   }
