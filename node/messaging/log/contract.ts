@@ -31,7 +31,12 @@ export interface ReplicatedLog<R extends Replica = Replica> {
   readonly calls: {
     serve<Q, A extends object>(call: LeaderCall<Q, A>, handler: Handler<R, Q, A>): void
     /** A call that fails may have taken effect. If `request` is a function, it is called for each attempt. */
-    ask<Q, A extends object>(topic: TopicName, call: LeaderCall<Q, A>, request: Q | (() => Q), ms: number): Promise<A>
+    ask<Q, A extends object>(
+      topic: TopicName,
+      call: LeaderCall<Q, A>,
+      request: Q | ((isLocal: boolean) => Q),
+      ms: number,
+    ): Promise<A>
     /** Rejects this peer's pending calls to some partitions. */
     fail(isAffected: (topic: TopicName) => boolean, error: unknown): void
   }

@@ -1,14 +1,9 @@
-/** What idle links cost their hub. This process dials for all sites, with the product's own connection. */
-import { randomBytes } from 'node:crypto'
+/** What idle links cost their hub. The sites are embedded in this process, each with as many links as it may have. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LinkConnection } from '../../../node/broker/link/connection.ts'
-import { decodeLinkInvite } from '../../../node/broker/link/entries.ts'
-import { dialLink } from '../../../node/network/host/link-host.ts'
-import { systemClock } from '../../../node/network/host/system.ts'
-import { systemNetwork } from '../../../node/network/host/system-network.ts'
+import { createPeer, limits } from '../../../node/index.ts'
 import type { Comparison, Turn } from '../compare.ts'
 import { processUse } from '../process-use.ts'
 import { linkedGrapevine, startHub, startPeer } from '../systems/linked.ts'
@@ -20,7 +15,7 @@ const [settleMs, idleMs] = [30_000, 100_000]
 export function idleLinksComparison(): Comparison<string> {
   return {
     name: 'idle-links',
-    title: `${links} idle links, each with a queue in and a topic out, and then one real site`,
+    title: `${links} idle links, each with a queue in and a topic out`,
     figures: [
       { name: 'memory added', unit: ' MB', better: 'less' },
       { name: 'CPU of the hub', unit: ' %', better: 'less', digits: 1 },
@@ -51,9 +46,10 @@ async function measure(): Promise<Turn> {
   const [traffic, alone] = [(1_000 * (line.bytes - before)) / idleMs, processUse(pid)]
 
   const began = performance.now()
-  for (let at = 0; at < links; at++) {
-    const connection = await dial((await hub.links.invite(`site-${at}`, flows)).invite)
-    stack.defer(() => connection.end('the benchmark has ended'))
+  for (let at = 0; at < links; ) {
+    const site = stack.use(await createPeer({ data: join(folder, `site-${at}`), discover: false }))
+    for (const end = Math.min(links, at + limits.meshLinkHubsMax); at < end; at++)
+      await site.links.join((await hub.links.invite(`site-${at}`, flows)).invite)
   }
   const seconds = Math.round((performance.now() - began) / 1_000)
   await sleep(settleMs)
@@ -68,17 +64,4 @@ async function measure(): Promise<Turn> {
     'traffic of a link': traffic,
   }
   return { figures, beside: `the links were invited and connected in ${seconds} s` }
-}
-
-async function dial(invite: string): Promise<LinkConnection> {
-  const { link, ticket, addresses, ...terms } = decodeLinkInvite(invite)
-  const host = { ports: { clock: systemClock, network: systemNetwork }, seed: randomBytes(32) }
-  const socket = await dialLink(host, addresses, AbortSignal.timeout(60_000))
-  const admitted = Promise.withResolvers<undefined>()
-  const onFrame = () => void admitted.resolve(undefined)
-  const connection = new LinkConnection(socket, systemClock, 'site', { isExpecting: () => false, onFrame })
-  connection.send({ type: 'hello', link, ticket, mesh: randomBytes(12).toString('base64url') })
-  await Promise.race([admitted.promise, connection.ended])
-  connection.send({ type: 'accepted', in: terms.in, out: terms.out })
-  return connection
 }
