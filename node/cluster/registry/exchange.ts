@@ -224,6 +224,12 @@ export class RegistryExchange {
     if (this.isNew) await this.#awaitFirstSync()
   }
 
+  /** Like `level`, but a new peer first waits for a friend, for at most `limits.registryFirstSyncMs`. */
+  async levelWithFirstFriend(): Promise<void> {
+    await this.#until(() => this.#options.links().length > 0 || !this.isNew, limits.registryFirstSyncMs)
+    await this.level()
+  }
+
   /** Whether this peer has just started for the first time, and has not yet fetched the registry. */
   get isNew(): boolean {
     return this.firstSync.isHeld || (!this.firstSync.hasEnded && this.#options.registry.contact.time === 0)

@@ -23,6 +23,8 @@ export interface HeldSendsOptions {
   isNew(): boolean
   /** Resolves when this peer has fetched the registry, or has stopped waiting for it. */
   firstFetchEnded(): Promise<void>
+  /** If nothing is confirmed without another peer, resolves when one has connected and has sent the registry. */
+  firstVisit(): Promise<void> | undefined
 }
 
 interface Held {
@@ -40,6 +42,8 @@ export class HeldSends {
   #released: PromiseWithResolvers<void> | undefined
   #fetching: Promise<void> | undefined
   #isFetched = false
+  #visiting: Promise<void> | undefined
+  #isVisited = false
   #isOver = false
 
   constructor(options: HeldSendsOptions) {
@@ -66,7 +70,10 @@ export class HeldSends {
   /** A send with `confirm: 0` waits for no other peer, unless it would overtake a held message. */
   mustHold({ confirm }: Pick<PublishOptions, 'confirm'>): boolean {
     if (this.#isOver) return false
-    return this.#held.size > 0 || (confirm !== 0 && (this.isFetching || !this.#options.view.isFresh))
+    return (
+      this.#held.size > 0 ||
+      (confirm !== 0 && (this.isFetching || this.#visit() !== undefined || !this.#options.view.isFresh))
+    )
   }
 
   /**
@@ -83,7 +90,7 @@ export class HeldSends {
     }
     const { confirm, timeoutMs = confirmTimeoutMs } = asked
     const { promise, resolve, reject } = Promise.withResolvers<R>()
-    const [heldAt, { isFetching }] = [clock.now(), this]
+    const [heldAt, isFetching] = [clock.now(), this.isFetching || this.#visit() !== undefined]
     const held: Held = {
       timer: clock.after(timeoutMs, () => reject(stillHeld(confirm, timeoutMs, isFetching))),
       bytes: size + limits.clientEntryBytes,
@@ -119,7 +126,16 @@ export class HeldSends {
   async #informed(confirm: Confirming['confirm']): Promise<void> {
     if (confirm === 0) return
     if (this.isFetching) await this.fetched()
+    await this.#visit()
     await this.#options.view.fresh()
+  }
+
+  #visit(): Promise<void> | undefined {
+    if (this.#isVisited || !this.#options.isNew()) return undefined
+    this.#visiting ??= this.#options.firstVisit()?.finally(() => {
+      this.#isVisited = true
+    })
+    return this.#visiting
   }
 
   #advance(): void {

@@ -144,6 +144,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     view,
     isNew: () => exchange.isNew,
     firstFetchEnded: () => topics.searched().then(() => exchange.level()),
+    firstVisit: () => (secondDisk.isOn && members.expectedDisks > 1 ? exchange.levelWithFirstFriend() : undefined),
   })
   const policies: Policies = new Policies(entries, tell, (queue) => queues.engines.isQuorum(queue as TopicName))
   const routing: Routing = new Routing({
