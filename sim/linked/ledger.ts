@@ -15,8 +15,11 @@ export interface Expectation {
   readonly flow: string
   /** If false, the destination has no leader, so it promises neither single copies nor order. */
   readonly isExact: boolean
-  /** If false, a sender's messages after its restart may overtake the earlier ones, before they reach the link (G3). */
-  readonly isOrderedAtSource: boolean
+  /**
+   * The order that the source keeps through faults. In a mesh of several peers, subjects keep it only until their
+   * sender restarts (G3), and a classic queue keeps none.
+   */
+  readonly sourceOrder: 'always' | 'until-restart' | 'none'
 }
 
 type Excuse = (sent: Sent, destination: string) => boolean
@@ -61,7 +64,7 @@ export class Ledger {
   }
 
   judge(expectation: Expectation, stored: readonly string[]): void {
-    const { flow, mesh, isExact, isOrderedAtSource } = expectation
+    const { flow, mesh, isExact, sourceOrder } = expectation
     const place = `${flow} in ${mesh}`
     const violate = (what: string, values: readonly string[]) => {
       if (values.length > 0)
@@ -83,7 +86,7 @@ export class Ledger {
       const placeAt = (at: number) => places.get(own[at]?.value ?? '') ?? -1
       const all = [...own.entries()].filter(([at]) => placeAt(at) < placeAt(at - 1))
       const early = all.flatMap(([at, { value, start }]) =>
-        isOrderedAtSource || start === own[at - 1]?.start ? value : [],
+        sourceOrder === 'always' || (sourceOrder === 'until-restart' && start === own[at - 1]?.start) ? value : [],
       )
       this.counts.overtaking += all.length - early.length
       violate('has messages before earlier ones of their sender', early)

@@ -6,7 +6,7 @@ import { GrapevineError } from '../../node/index.ts'
 import { ProcessDied, type SimulatedPeer } from '../story/peer.ts'
 import { simulate } from '../story/simulate.ts'
 import { longOutage, loseDisk, restoreSite, type Stage, shortFault } from './faults.ts'
-import { Ledger } from './ledger.ts'
+import { type Expectation, Ledger } from './ledger.ts'
 import { type Flow, peersOf, type Shape, shapes } from './shapes.ts'
 
 export interface LinkedResult {
@@ -96,12 +96,15 @@ function send(peer: SimulatedPeer, mesh: string, { kind, name }: Flow, value: st
 
 async function judge({ world, meshes, ledger }: Stage, { flows }: Shape, classic: ReadonlySet<string>): Promise<void> {
   await Promise.all(ledger.turns.values())
-  const isOnLog = ({ kind, name }: Flow) => kind === 'log' || (kind === 'queue' && !classic.has(name))
+  const orderOf = ({ kind, name, from }: Flow): Expectation['sourceOrder'] => {
+    if (from.every((each) => meshes.get(each)?.length === 1)) return 'always'
+    return classic.has(name) ? 'none' : kind === 'subject' ? 'until-restart' : 'always'
+  }
   const places = flows.flatMap((flow) =>
     flow.to.map((mesh) => ({
       expected: {
         ...{ flow: flow.name, mesh, isExact: flow.kind !== 'topic' },
-        isOrderedAtSource: flow.from.every((each) => meshes.get(each)?.length === 1) || isOnLog(flow),
+        sourceOrder: orderOf(flow),
       },
       read: readerOf(meshes.get(mesh)?.[0] as SimulatedPeer, flow),
     })),

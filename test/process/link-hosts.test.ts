@@ -66,7 +66,7 @@ class Traffic {
 
   get #places() {
     return Object.entries(this.stored).map(([flow, all]) => [
-      { flow, mesh: 'hub', isExact: true, isOrderedAtSource: true },
+      { flow, mesh: 'hub', isExact: true, sourceOrder: 'always' },
       [...all].sort(([a], [b]) => a - b).map(([, value]) => value),
     ])
   }

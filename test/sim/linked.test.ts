@@ -30,7 +30,7 @@ for (const [stored, violation] of [
     const ledger = new Ledger()
     for (let at = 0; at < 3; at++) await ledger.send('f', 'a', 0, async () => undefined)
     const values = stored.split(' ').map((n) => `a ${n}`)
-    ledger.judge({ flow: 'f', mesh: 'hub', isExact: true, isOrderedAtSource: true }, values)
+    ledger.judge({ flow: 'f', mesh: 'hub', isExact: true, sourceOrder: 'always' }, values)
     assert.equal(
       ledger.violations.map((text) => text.includes(violation)),
       violation ? [true] : [],
