@@ -57,6 +57,19 @@ export const sections: readonly Section[] = [
   { name: 'partitions', heading: 'Many partitions', pairs: beside('grapevine', 'kafka') },
   { name: 'queues', heading: 'Many queues', pairs: [] },
   {
+    name: 'link',
+    heading: 'Links',
+    workload:
+      'After an outage, a site sends 200,000 random messages of 256 B to its hub, with one server on each side. The flow is a log, a queue, or a subject that is bound to a log. The time runs from the first message to the last',
+    pairs: [
+      ['grapevine', 'jetstream-leaf'],
+      ['grapevine-queue', 'jetstream-leaf'],
+      ['grapevine-subject', 'mosquitto-bridge'],
+    ],
+    rounds: 3,
+  },
+  { name: 'idle-links', heading: 'Idle links', pairs: [], rounds: 1 },
+  {
     name: 'publish',
     heading: 'Pipelined publish',
     workload: 'One publisher keeps 500 records of 256 B in flight',

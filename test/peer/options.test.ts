@@ -40,6 +40,9 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     retention: {},
     tracing: false,
     logLevel: 'silent',
+    linkListen: [],
+    linkAnnounce: [],
+    link: [],
   })
   assert.equal(checkPeerOptions({ listen: [] }).listen, [], 'a peer may listen nowhere')
 })
