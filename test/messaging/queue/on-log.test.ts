@@ -1,5 +1,6 @@
 /** What only a queue on a log promises. Faults hit each peer in turn, so that they also hit the leader. */
 import * as assert from 'uvu/assert'
+import { GrapevineError } from '../../../node/base/errors.ts'
 import { limits } from '../../../node/base/limits.ts'
 import type { SentRecord } from '../../../node/messaging/queue/backend.ts'
 import { simulate } from '../../../sim/index.ts'
@@ -24,6 +25,15 @@ test('a peer that is cut off neither confirms nor delivers', () =>
       await alone.send('back')
       assert.is((await takeAll(alone)).at(-1).value, 'back')
     }
+  }))
+
+test('a receive ends with the reason of its signal, even if that is NoMajority', () =>
+  withQueue(log, async ([queue], world) => {
+    const [stop, data] = [new AbortController(), { log: '', partition: 0, missing: [] }]
+    const refused = refusal(queue.receive({ waitMs: 20_000, signal: stop.signal }))
+    await world.sleep(1_000)
+    stop.abort(new GrapevineError('NoMajority', 'another call has failed', data))
+    assert.is((await refused).message, 'another call has failed')
   }))
 
 test('the first queue of a quiet cluster has three voters from its start', () =>

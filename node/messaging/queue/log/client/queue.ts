@@ -122,7 +122,7 @@ export class LogQueue implements LogBackend {
         if (lent?.length === 0 && leftMs === wanted.waitMs) return records
       } catch (error) {
         take.cancel()
-        if (!isError(error, 'NoMajority') || steady.now() >= end) throw error
+        if (!isError(error, 'NoMajority') || signal?.aborted || steady.now() >= end) throw error
       } finally {
         this.#polls.delete(take)
       }
