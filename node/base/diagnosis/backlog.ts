@@ -98,7 +98,9 @@ function stuckQueue(queue: InventoryQueue, holdersOf: HoldersOf): Finding[] {
     risk(
       'consumer-stuck',
       `${has}, and nothing is being acknowledged: ${holders}.`,
-      'Restart the consumer that holds the messages. They then go to the other consumers.',
+      queue.push === undefined
+        ? 'Restart the consumer that holds the messages. They then go to the other consumers.'
+        : `Check that ${queue.push.url} answers in time, or raise the push's --concurrency.`,
     ),
   ]
 }

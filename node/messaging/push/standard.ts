@@ -8,6 +8,7 @@ import { standardProperty } from '../../base/message/properties.ts'
 import type { Random } from '../../base/ports.ts'
 import type { Headers } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
+import { subjectHeaders } from '../../base/wire/subject.ts'
 import { backoffMsOf, type Rules } from '../queue/rules.ts'
 import { keyOf } from './settings.ts'
 
@@ -17,14 +18,19 @@ export interface Attempt extends Content {
   readonly attempt: number
 }
 
+const unsafeInText = /[^ -~]|%|^ | $/gu
 const mediaType = /^[\w.+-]{1,127}\/[\w.+-]{1,127}( ?;[ -~]{0,255})?$/
 
 export function webhookHeadersOf(message: Attempt, secret: string, now: number): Record<string, string> {
   const { feed, index, attempt, value, headers } = message
   const [id, timestamp] = [`msg_${feed}_${index}`, String(Math.floor(now / 1_000))]
   const signature = createHmac('sha256', keyOf(secret)).update(`${id}.${timestamp}.`).update(value).digest('base64')
+  const [subject, encoding] = [headers[subjectHeaders.name], standardProperty(headers, 'contentEncoding') ?? '']
   return {
     ...forwarded(headers),
+    ...(subject !== undefined && { [subjectHeaders.name]: encoded(subject, unsafeInText) }),
+    // Many AMQP clients put a character set into this property.
+    ...(/^(gzip|deflate|br|zstd)$/i.test(encoding) && { 'content-encoding': encoding }),
     'content-type': contentTypeOf(message),
     'user-agent': 'Grapevine',
     'grapevine-attempt': String(attempt),
@@ -40,7 +46,7 @@ function forwarded(headers: Headers): Record<string, string> {
   for (const [name, value] of Object.entries(headers)) {
     if (name.startsWith(ownPrefix)) continue
     const field = `grapevine-header-${encoded(name, /[^\w.-]/gu).toLowerCase()}`
-    const text = encoded(value, /[^ -~]|%|^ | $/gu)
+    const text = encoded(value, unsafeInText)
     all[field] = field in all ? `${all[field]}, ${text}` : text
   }
   return all

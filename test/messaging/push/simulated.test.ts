@@ -144,4 +144,22 @@ test(
   slow,
 )
 
+test('a request names the subject of a bound message, and an encoding that HTTP knows', () =>
+  withShop({}, async (world, shop) => {
+    const [peer] = world.peers
+    await peer.queue('orders').push(url)
+    await peer.subjects().bind('orders', 'shops/#')
+    for (const [at, encoding] of ['gzip', 'utf-8'].entries()) {
+      await peer.subjects().publish('shops/café', at, { headers: { 'content-encoding': encoding } })
+      await world.until(() => shop.requests.length > at)
+    }
+    assert.equal(
+      shop.requests.map(({ headers }) => [headers['grapevine-subject'], headers['content-encoding']]),
+      [
+        ['shops/caf%C3%A9', 'gzip'],
+        ['shops/caf%C3%A9', undefined],
+      ],
+    )
+  }))
+
 test.run()
