@@ -269,6 +269,11 @@ export class Broker {
     this.#parts.queues.requireDurable(queue)
   }
 
+  /** Whether a link has a flow for the queue with this stored name, and so creates the queue if it is missing. */
+  isLinked(queue: string): boolean {
+    return this.#parts.forwarding().links.hasQueue(queue)
+  }
+
   /** Whether a temporary queue has this stored name (the name with the namespace's prefix). */
   isTemporary(queue: string): boolean {
     return this.#parts.temporary.has(queue)

@@ -120,6 +120,20 @@ export const linkHeaders = {
   storedIn: 'grapevine-stored-in',
 } as const
 
+/** A link writes these for consumers. Only a destination without a leader gets the stable id. */
+export const stampHeaders = { link: 'x-link', id: 'x-link-id' } as const
+
+/**
+ * Returns the stamps of a message that has crossed a link. A protocol that keeps its properties in their own encoding
+ * must put the stamps in place of the sender's properties with these names, and remove those that are undefined.
+ */
+export function stampsIn(headers: Readonly<Record<string, string>>): Record<string, string | undefined> | undefined {
+  const [link, id] = [headers[stampHeaders.link], headers[stampHeaders.id]]
+  // The readers of subjects do not get `via`.
+  if (link === undefined || (id ?? headers[linkHeaders.via]) === undefined) return undefined
+  return { [stampHeaders.link]: link, [stampHeaders.id]: id }
+}
+
 /** These headers say where a message has been, and the peer acts on them with its own rights. */
 const provenanceHeaders: ReadonlySet<string> = new Set([
   ...[deadLetterHeaders, routingHeaders, scheduleHeaders, subjectHeaders, linkHeaders].flatMap((each) =>

@@ -4,7 +4,14 @@
  */
 import { hash } from 'node:crypto'
 import { optionError } from '../../base/errors.ts'
-import { linkHeaders, ownPrefix, retainedIn, sendHeaders, withoutProvenance } from '../../base/message/headers.ts'
+import {
+  linkHeaders,
+  ownPrefix,
+  retainedIn,
+  sendHeaders,
+  stampHeaders,
+  withoutProvenance,
+} from '../../base/message/headers.ts'
 import { packContent, unpackContent } from '../../base/message/overflow.ts'
 import type { Headers } from '../../base/types.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
@@ -17,9 +24,6 @@ export interface Border {
   readonly mesh: string
   readonly otherMesh: string
 }
-
-/** The headers that the receiver writes for consumers. A destination without a leader also gets the stable id. */
-export const stampHeaders = { link: 'x-link', id: 'x-link-id' } as const
 
 const { notBefore, expires, expiresDead, retained, level, dedup, dedupScope } = sendHeaders
 const times = [notBefore, expires]

@@ -24,7 +24,7 @@ import type {
 import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../../base/validate.ts'
 import { sha256 } from '../../base/wire/bytes.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
-import { defaultNamespace, nameOf, storedNameOf } from '../../base/wire/namespace.ts'
+import { defaultNamespace, nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { Duties } from '../../messaging/forward/duties.ts'
 import { pause } from '../../messaging/forward/forwarder.ts'
@@ -157,6 +157,17 @@ export class Links implements MeshLinks {
   /** Lists the settings of the links of which this cluster is the hub. */
   settings(): (LinkSettings & { name: string })[] {
     return hubTables.settings.all(this.#parts).map(([name, settings]) => ({ name, ...settings }))
+  }
+
+  /** Whether a flow names the queue with this stored name. */
+  hasQueue(stored: string): boolean {
+    const [parts, flow] = [this.#parts, `queue:${nameOf(stored)}`]
+    const has = (namespace: string, flows: Flows) =>
+      namespace === namespaceOf(stored) && [...flows.in, ...flows.out].includes(flow)
+    return (
+      hubTables.settings.all(parts).some(([link, { namespace }]) => has(namespace, flowsOf(parts, link))) ||
+      siteTables.login.all(parts).some(([link]) => has(defaultNamespace, acceptedFlows(parts, link)))
+    )
   }
 
   /** Returns the settings that the link would have after `configure`. Throws `InvalidOption`. */
@@ -345,6 +356,11 @@ function checkFlows(flows: Flows, namespace: string): void {
         throw invalidOption(
           direction,
           `has ${JSON.stringify(flow)}: a flow is queue:NAME, topic:NAME, log:NAME or subject:FILTER, with a valid name`,
+        )
+      if (/,(queue|topic|log|subject):|\{link\}/i.test(flow))
+        throw invalidOption(
+          direction,
+          `has ${JSON.stringify(flow)}: give each flow by itself, and write {link} in lower case`,
         )
       if (kind === 'queue' && direction === 'in' && flows.out.includes(flow))
         throw invalidOption(direction, `has ${flow}, which also flows out: its messages would go round`)

@@ -6,7 +6,7 @@
  * standard properties such as `content-type` and `reply-to`.
  */
 import { limits } from '../../base/limits.ts'
-import { scheduleHeaders } from '../../base/message/headers.ts'
+import { scheduleHeaders, stampsIn } from '../../base/message/headers.ts'
 import { isPersistent } from '../../base/message/jms.ts'
 import {
   applicationProperty,
@@ -102,8 +102,9 @@ export class PropertiesWriter {
 
   /** Returns the encoded AMQP properties of a message. For a dead letter, the `x-death` header is added to them. */
   of(headers: Headers): Buffer {
-    const exact =
-      headers['x-delay'] === undefined ? this.exactOf(headers) : withPastDelay(this.exactOf(headers), headers)
+    const stamps = stampsIn(headers)
+    const sent = stamps ? changeProperties(this.exactOf(headers), { headers: stamps }) : this.exactOf(headers)
+    const exact = headers['x-delay'] === undefined ? sent : withPastDelay(sent, headers)
     return isDead(headers) ? withDeaths(exact, headers) : exact
   }
 

@@ -1,4 +1,5 @@
 /** Encodes a delivery as an AMQP 1.0 message. A message from another protocol is converted as ActiveMQ does it. */
+import { stampsIn } from '../../base/message/headers.ts'
 import { textOf } from '../jms/destination.ts'
 import { decodeMap, decodeStream } from '../jms/primitives.ts'
 import type { BodyKind, JmsDelivery, JmsMessage } from '../jms/types.ts'
@@ -6,6 +7,7 @@ import { ByteWriter } from '../kit/bytes.ts'
 import { composite } from './composites.ts'
 import { idOf, valueOfPrimitive, valueOfProperty } from './conversion.ts'
 import { bytesOf, shortCodes, writeDescriptor, writeSize } from './encode.ts'
+import { AmqpError } from './errors.ts'
 import {
   type BodyForm,
   bodyKinds,
@@ -14,8 +16,10 @@ import {
   jmsAnnotations,
   nativeHeaders,
   sectionCodes,
+  sectionsIn,
+  valueIn,
 } from './sections.ts'
-import { described, type Entry, symbolMap, type Value } from './values.ts'
+import { described, type Entry, entriesIn, symbolMap, type Value } from './values.ts'
 
 const usualForms: Readonly<Record<BodyKind, BodyForm>> = {
   none: 'none',
@@ -40,7 +44,7 @@ export function messageParts(delivery: JmsDelivery, now: number): Uint8Array[] {
   })
   // A dead letter must lose its original expiry time, or the client would discard it.
   const isOutdated = expiration === 0 && native[nativeHeaders.expires] !== undefined
-  const original = isOutdated ? undefined : decoded(native[nativeHeaders.sections])
+  const original = isOutdated ? undefined : stamped(decoded(native[nativeHeaders.sections]), stampsIn(native))
   const footer = decoded(native[nativeHeaders.footer])
   const front = original === undefined ? [bytesOf(header, ...sectionsOf(delivery))] : [bytesOf(header), original]
   return [...front, ...bodyParts(message), ...(footer === undefined ? [] : [footer])]
@@ -48,6 +52,25 @@ export function messageParts(delivery: JmsDelivery, now: number): Uint8Array[] {
 
 function decoded(base64: string | undefined): Buffer | undefined {
   return base64 === undefined ? undefined : Buffer.from(base64, 'base64')
+}
+
+/** Returns undefined for sections that a sender of another protocol has damaged. */
+function stamped(sections: Buffer | undefined, stamps: ReturnType<typeof stampsIn>): Buffer | undefined {
+  if (sections === undefined || stamps === undefined) return sections
+  try {
+    const all = sectionsIn(sections)
+    const own = all.find(({ name }) => name === 'application-properties:map')
+    const entries = new Map<string, Value | undefined>([...entriesIn(valueIn(own)), ...Object.entries(stamps)])
+    const value = [...entries].filter((entry): entry is [string, Value] => entry[1] !== undefined)
+    const others = all.filter(({ name }) => name !== 'application-properties:map').map(({ bytes }) => bytes)
+    return Buffer.concat([
+      ...others,
+      bytesOf(described(sectionCodes['application-properties:map'], { type: 'map', value })),
+    ])
+  } catch (error) {
+    if (!(error instanceof AmqpError)) throw error
+    return undefined
+  }
 }
 
 function sectionsOf({ message, destination }: JmsDelivery): Value[] {

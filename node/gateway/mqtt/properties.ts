@@ -5,6 +5,7 @@
  */
 import { isUtf8 } from 'node:buffer'
 import type { IPublishPacket } from 'mqtt-packet'
+import { stampsIn } from '../../base/message/headers.ts'
 import { propertiesIn, untypedHeadersOf } from '../../base/message/properties.ts'
 import type { Headers } from '../../base/types.ts'
 import { fromDotted, toDotted } from '../../base/wire/subject.ts'
@@ -55,7 +56,7 @@ export function headersOf(properties: MessageProperties | undefined, packet?: Bu
 /** Returns the encoded properties that a subscriber gets with a message from any protocol. */
 export function encodedPropertiesOf(headers: Headers): Buffer {
   const opaque = headers[opaqueHeader]
-  if (opaque !== undefined) return Buffer.from(opaque, 'base64')
+  if (opaque !== undefined) return stamped(Buffer.from(opaque, 'base64'), stampsIn(headers))
   const { standard, application } = propertiesIn(headers)
   const { contentType, correlationId, replyTo } = standard
   const isTopic = replyTo?.startsWith(replyPrefix)
@@ -63,6 +64,21 @@ export function encodedPropertiesOf(headers: Headers): Buffer {
   const correlationData = correlationId === undefined ? undefined : Buffer.from(correlationId)
   const pairs = application.map(([name, { text }]): Pair => [safeTextOf(name), safeTextOf(text)])
   return encode({ contentType: contentType && safeTextOf(contentType), responseTopic, correlationData }, pairs)
+}
+
+/** `encoded` is a result of `encode`, unless a sender of another protocol has written the opaque header. */
+function stamped(encoded: Buffer, stamps: ReturnType<typeof stampsIn>): Buffer {
+  if (stamps === undefined) return encoded
+  const kept: Buffer[] = []
+  const endOf = (at: number) => at + 2 + 256 * (encoded[at] ?? 0) + (encoded[at + 1] ?? 0)
+  for (let [at, end] = [0, 0]; at < encoded.length; at = end) {
+    const [id, nameEnd] = [encoded[at], endOf(at + 1)]
+    end = id === propertyIds.format ? at + 2 : id === propertyIds.user ? endOf(nameEnd) : nameEnd
+    const isStamp = id === propertyIds.user && Object.hasOwn(stamps, encoded.toString('utf8', at + 3, nameEnd))
+    if (!isStamp && end <= encoded.length) kept.push(encoded.subarray(at, end))
+  }
+  const pairs = Object.entries(stamps).flatMap(([name, text]): Pair[] => (text ? [[name, safeTextOf(text)]] : []))
+  return Buffer.concat([...kept, encode({}, pairs)])
 }
 
 function encode(properties: MessageProperties, pairs: readonly Pair[]): Buffer {

@@ -1,6 +1,8 @@
 /** Converts between OpenWire's messages and JMS messages. Only text and compression change a body. */
+
 import { inflateSync } from 'node:zlib'
 import { limits } from '../../base/limits.ts'
+import { stampsIn } from '../../base/message/headers.ts'
 import type { Property } from '../../base/message/properties.ts'
 import { propertyOfValue, typedValueOf } from '../../base/message/values.ts'
 import type { Destination } from '../jms/destination.ts'
@@ -178,6 +180,7 @@ function plainOf(primitive: Primitive): unknown {
 function propertiesOf({ properties, native }: JmsMessage): Buffer | undefined {
   if (properties.size === 0) return undefined
   const exact = exactIn(native?.[nativeHeader])
+  for (const name in stampsIn(native ?? {})) exact?.delete(name)
   const primitives = new Map<string, Primitive>()
   for (const [name, property] of properties) primitives.set(name, exact?.get(name) ?? typedValueOf(property))
   return encodeMap(primitives)

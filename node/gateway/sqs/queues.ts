@@ -156,7 +156,8 @@ export class Queues {
   async create(name: string, asked: Attributes, tags: Readonly<Record<string, string>>): Promise<void> {
     checkAttributes(name, asked, this.unmet)
     const known = await this.get(name).catch(expecting(isNoQueue))
-    if (known?.rules.locked) return this.#adopt(known, asked)
+    const isOfLink = known?.settings.changedMs === 0 && this.#broker.isLinked(name)
+    if (known?.rules.locked || isOfLink) return this.#adopt(known, asked)
     if (known !== undefined) {
       // Another peer may be creating the queue at this moment, and its attributes may still be on their way.
       if (this.#difference(name, asked) !== undefined) await this.#broker.view.refresh()
@@ -188,7 +189,7 @@ export class Queues {
     if (isNew && !core.backend.settings.keepInFlight) await this.#open(name, coreOptionsOf(name, attributes))
   }
 
-  /** A queue from a file of definitions takes the attributes that it lacks, and must agree in the others. */
+  /** A queue from a link or from definitions takes the attributes that it lacks, and must agree in the others. */
   async #adopt(queue: SqsQueue, { FifoQueue: _, ...asked }: Attributes): Promise<void> {
     const { name, core, settings, rules } = queue
     const { visibilityMs } = (await core.stats()).settings
