@@ -116,6 +116,7 @@ for (const [tier, { count, faults }] of sizes(test, { count: 2, faults: 5 }, { c
       await until(() => counts().every((now, at) => now > before[at] + 20), patienceMs, `the hub's consumers go on`)
       const [kind, cause] = turn === faults >> 1 ? ['a hub peer loses its disk', loseDisk] : kinds[turn % kinds.length]
       await cause()
+      for (const host of [...hubs, ...sites.map(({ host }) => host)]) host.requireProgram()
       process.stdout.write(`${turn + 1}: ${kind}; the hub has ${counts().join(' and ')}\n`)
     }
     writeFileSync(stop, '')

@@ -56,8 +56,13 @@ async function openAmqp() {
 
 async function readKafka() {
   const kafka = new Kafka({ brokers: ['127.0.0.1:9092'], logLevel: logLevel.NOTHING })
-  const consumer = kafka.consumer({ groupId: 'hub', sessionTimeout: 10_000, retry: { restartOnFailure: () => false } })
-  const crashed = new Promise((resolve) => consumer.on(consumer.events.CRASH, resolve))
+  const consumer = kafka.consumer({ groupId: 'hub', sessionTimeout: 10_000 })
+  const crashed = new Promise((resolve) =>
+    consumer.on(consumer.events.CRASH, ({ payload }) => {
+      say({ error: payload.error.message })
+      if (!payload.restart) resolve()
+    }),
+  )
   await consumer.connect()
   await consumer.subscribe({ topic: 'readings', fromBeginning: true })
   const eachMessage = async ({ message }) =>

@@ -140,14 +140,29 @@ export class SubjectLogs {
       deleted.abort()
       throw new FlowBlocked('the binding was removed')
     }
-    const watching = parts.steady.every(limits.logBindingRetryMs, () => this.#entryOf(log) ?? deleted.abort())
-    await new Forwarder({
+    const forwarder = new Forwarder({
       clock: parts.steady,
       openSource: async (run) => entryOf() && openSubjectSource(parts, this.#cursorOf(log), run),
       openDestination: () =>
         inOrder(parts.steady, async (parcels) => this.storeIn(this.#entryOf(log) ?? entryOf(), 'subjects')(parcels)),
-    }).run(AbortSignal.any([signal, deleted.signal]))
+    })
+    let endTrouble: (() => void) | undefined
+    const watching = parts.steady.every(limits.logBindingRetryMs, () => {
+      const [entry, { problem }] = [this.#entryOf(log), forwarder]
+      if (entry === undefined) return deleted.abort()
+      if (problem === undefined) endTrouble = void endTrouble?.()
+      const reason = `The subjects that are bound to log ${entry.name} wait: ${problem}.`
+      if (problem !== undefined)
+        endTrouble ??= parts.events.report({
+          type: 'limit-reached',
+          limit: 'forwardPatienceMs',
+          reason,
+          time: parts.clock.now(),
+        })
+    })
+    await forwarder.run(AbortSignal.any([signal, deleted.signal]))
     watching.cancel()
+    endTrouble?.()
     // This peer may have claimed the session again while another peer deleted it.
     if (!this.#duties.isClosed && !this.#byLog().has(log)) await this.#forget(log)
   }
@@ -165,7 +180,7 @@ export class SubjectLogs {
       namespace: namespaceOf(name),
       key: `log/${nameOf(name)}/${id}`,
       deadLetter: `${name}.dead`,
-      hasRetained: false,
+      retainedFor: 'none',
       filters: () => merged(this.#byLog().get(log) ?? []),
     }
   }

@@ -2,7 +2,7 @@
 import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
-import { FlowBlocked, type Source } from '../../messaging/forward/forwarder.ts'
+import { FlowBlocked, FlowInterrupted, type Source } from '../../messaging/forward/forwarder.ts'
 import type { Parcel } from '../../messaging/forward/parcel.ts'
 import { sendDeadLetter } from '../../messaging/forward/topic-source.ts'
 import type { Session, SessionReading, SubjectFilter, SubjectMessage, SubjectSink } from '../subjects.ts'
@@ -14,8 +14,8 @@ export interface SubjectCursor {
   readonly key: string
   /** The stored name of the queue for dead letters. */
   readonly deadLetter: string
-  /** Whether a new filter begins with the retained values. */
-  readonly hasRetained: boolean
+  /** The filters that begin with the retained values. */
+  readonly retainedFor: 'none' | 'new' | 'all'
   /** Returns the filters that the session must have now, given those that it has. */
   filters(had: readonly string[]): readonly SubjectFilter[]
 }
@@ -40,14 +40,15 @@ async function claim(parts: ForwardParts, cursor: SubjectCursor, sink: SubjectSi
   if (claimed === undefined) throw new FlowBlocked('another peer forwards the subjects')
   const { session, reading } = claimed
   try {
-    const add = await subjects.prepareFilters(reading, cursor.hasRetained)
+    const add = await subjects.prepareFilters(reading, cursor.retainedFor !== 'none')
     // The previous owner may have added a filter, which must not be taken for an obsolete one.
     await parts.view.lookUp()
     const had = reading.filters()
     const wanted = cursor.filters(had)
     for (const text of had) if (!wanted.some(({ filter }) => filter === text)) reading.delete(text)
-    for (const filter of wanted)
-      add({ filter: { ...filter, keepsAll: true }, retained: cursor.hasRetained && !had.includes(filter.filter) })
+    const isOwed = (text: string) =>
+      cursor.retainedFor === 'all' || (cursor.retainedFor === 'new' && !had.includes(text))
+    for (const filter of wanted) add({ filter: { ...filter, keepsAll: true }, retained: isOwed(filter.filter) })
     await session.save()
     return claimed
   } catch (error) {
@@ -64,7 +65,7 @@ export async function openSubjectSource(
 ): Promise<Source> {
   let source: SubjectSource | undefined
   const sink: SubjectSink = { hasRoom: () => source?.hasRoom === true, onMessage: (message) => source?.add(message) }
-  const onLost = () => run.abort(new FlowBlocked('another peer has taken the subjects over'))
+  const onLost = () => run.abort(new FlowInterrupted('the session has a new owner'))
   source = new SubjectSource(parts, cursor, await claim(parts, cursor, sink, onLost))
   return source
 }

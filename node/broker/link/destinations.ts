@@ -1,5 +1,5 @@
 /** Stores the messages that arrive over a link in this cluster. */
-import { linkHeaders, sendHeaders } from '../../base/message/headers.ts'
+import { linkHeaders, sendHeaders, stampHeaders } from '../../base/message/headers.ts'
 import { isExpected } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { recordSize } from '../../base/wire/body.ts'
@@ -8,7 +8,7 @@ import { isSubjectName, subjectHeaders } from '../../base/wire/subject.ts'
 import { preparing, refusals, type Store, sending } from '../../messaging/forward/destination.ts'
 import { FlowBlocked, type Outcome } from '../../messaging/forward/forwarder.ts'
 import type { Parcel } from '../../messaging/forward/parcel.ts'
-import { type LogEntry, topicsOf } from '../../messaging/log/catalog/entries.ts'
+import type { LogEntry } from '../../messaging/log/catalog/entries.ts'
 import { attributesIn } from '../../messaging/queue/headers.ts'
 import { qosOf } from '../../messaging/subject/message.ts'
 import { codecOf } from '../../messaging/topic/codec.ts'
@@ -16,7 +16,6 @@ import type { Envelope } from '../envelope.ts'
 import type { ForwardParts } from '../forward/parts.ts'
 import type { SubjectLogs } from '../forward/subject-logs.ts'
 import { retainedOrigin } from '../forward/subject-source.ts'
-import { stampHeaders } from './crossing.ts'
 import { filterCovers } from './flows.ts'
 import { create, type End, storedOf } from './sources.ts'
 
@@ -46,13 +45,6 @@ export async function store(parts: LinkParts, end: End, parcels: readonly Parcel
     case 'subject':
       return storeSubjects(parts, end, parcels)
   }
-}
-
-/** Removes the positions of a flow that has ended. */
-export async function forgetDestination({ logs }: LinkParts, end: End): Promise<void> {
-  const [{ kind }, name] = [end.channel, storedOf(end)]
-  const log = kind === 'queue' ? logs.queues.catalog.find(name)?.entry : kind === 'log' && logs.entries.find(name)
-  await Promise.all((log ? topicsOf(log) : []).map((topic) => logs.deposits.forget(topic, depositorOf(end))))
 }
 
 function withId(parcel: Parcel): Parcel['headers'] {

@@ -1,5 +1,5 @@
 /** Brings this cluster's ends of a link in line with a change of its flows. */
-import { forgetDestination, type LinkParts } from './destinations.ts'
+import type { LinkParts } from './destinations.ts'
 import { channelsOf } from './flows.ts'
 import { create, forgetSource, prepareSource } from './sources.ts'
 
@@ -12,7 +12,10 @@ export interface LinkPlace {
   wanted(): readonly string[]
 }
 
-/** Each step can be repeated. All steps are tried, and then the first failure is thrown. */
+/**
+ * Each step can be repeated. All steps are tried, and then the first failure is thrown. A destination keeps the
+ * positions of a flow that has ended, so that the flow stores nothing twice if it returns.
+ */
 export async function changeEnds(
   parts: LinkParts,
   { link, namespace, wanted }: LinkPlace,
@@ -26,7 +29,6 @@ export async function changeEnds(
     ...present(sent).map((end) => prepareSource(parts, end, wanted)),
     ...present(received).map((end) => create(parts, end, 'destination')),
     ...gone(sent).map((end) => forgetSource(parts, end)),
-    ...gone(received).map((end) => forgetDestination(parts, end)),
   ])
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }

@@ -29,7 +29,11 @@ export const hubTables = {
     z.object({ in: texts, out: texts, namespace: z.string(), bytesPerSecond: z.number().optional() }),
   ),
   invite: new Table('link-invite/', z.object({ ticketHash: z.string(), expiresAt: z.number() })),
-  site: new Table('link-site/', z.object({ ticketHash: z.string(), key: z.string() })),
+  /** `isSuccessor` is set until the sources are rewound for a site that has replaced another. */
+  site: new Table(
+    'link-site/',
+    z.object({ ticketHash: z.string(), key: z.string(), isSuccessor: z.boolean().optional() }),
+  ),
 }
 
 /** The addresses at which each peer accepts links, by peer. */

@@ -30,7 +30,7 @@ export type ChannelReport = z.infer<typeof channelReport>
 const shapes = [
   /** The site's first frame. */
   z.object({ type: z.literal('hello'), link: linkName, ticket, mesh: meshId }),
-  z.object({ type: z.literal('refused'), reason }),
+  z.object({ type: z.literal('refused'), reason, isTemporary: z.boolean().optional() }),
   /** The hub's answer to `hello`. It is repeated after each change. */
   termsShape.extend({ type: z.literal('terms') }),
   /** The site's answer to `terms`, with the flows that it consents to. */

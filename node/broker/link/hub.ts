@@ -1,18 +1,21 @@
 /** Accepts the connections of sites on this peer, and keeps each within the link's present settings. */
 import { z } from 'zod'
 import { within } from '../../base/async.ts'
+import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { PeerEvent, PeerId } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
+import { flowErrors } from '../../messaging/forward/forwarder.ts'
 import type { LinkSocket } from '../../network/host/link-host.ts'
 import { LinkConnection } from './connection.ts'
 import type { LinkParts } from './destinations.ts'
 import { agreed, hashOf, hubTables, listeners, meshIdOf } from './entries.ts'
-import { common, type Flows, mapFlows, noFlows, resolved } from './flows.ts'
+import { channelsOf, common, type Flows, mapFlows, noFlows, resolved } from './flows.ts'
 import type { ChannelReport, Frame, FrameOf } from './frames.ts'
 import { Inbound, onFlowFrame } from './inbound.ts'
 import { Outbound, type Passage } from './outbound.ts'
+import { rewindSource } from './sources.ts'
 import type { LinkState } from './states.ts'
 
 interface Guest {
@@ -78,9 +81,17 @@ export class Hub {
         if (guest !== undefined) return this.#onFrame(guest, frame, payload)
         if (frame.type !== 'hello' || hasGreeted) throw new WireError('it has not logged in')
         hasGreeted = true
+        const onFailed = (error: unknown) => {
+          clock.tasks.report('admit a site', error, flowErrors)
+          // The error could name peers and objects of the hub.
+          const reason = isError(error, 'NoMajority') ? 'the hub lacks a majority of its peers' : 'the hub is not ready'
+          connection.send({ type: 'refused', reason, isTemporary: true })
+          if (hubTables.settings.get(this.#parts, frame.link) !== undefined && !this.#guests.has(frame.link))
+            this.#lastEnds.set(frame.link, { at: this.#lastEnds.get(frame.link)?.at ?? steady.now(), reason })
+        }
         return this.#logIn(connection, frame).then((admitted) => {
           guest = admitted
-        })
+        }, onFailed)
       },
     })
     this.#connections.add(connection)
@@ -152,9 +163,10 @@ export class Hub {
       this.#emit({ type: 'login-refused', protocol: 'link', user: link, address, reason, time: parts.clock.now() })
       return undefined
     }
+    const { namespace } = settings
+    await this.#rewind(link, namespace)
     if (connection.isEnded) return undefined
     connection.admit()
-    const { namespace } = settings
     const pace: Passage['pace'] = (direction, bytes) => this.#pace(link, direction, bytes)
     const passage = { parts, connection, link, namespace, mesh, otherMesh, pace }
     const outbound: Outbound = new Outbound(passage, () => flowsOf(parts, link).out)
@@ -192,8 +204,22 @@ export class Hub {
         ? 'the invite has expired'
         : (await agreed(parts, `link-invite/${ticketHash}`, key)) !== key && isUsed
     if (refusal) return site?.key === key ? undefined : refusal
-    await hubTables.site.put(parts, link, { ticketHash, key })
+    const isSuccessor = (site !== undefined && (site.key !== key || site.isSuccessor)) || undefined
+    await hubTables.site.put(parts, link, { ticketHash, key, isSuccessor })
     return undefined
+  }
+
+  async #rewind(link: string, namespace: string): Promise<void> {
+    const parts = this.#parts
+    const site = hubTables.site.get(parts, link)
+    if (!site?.isSuccessor) return
+    // The forwarders of the earlier site must have saved their progress.
+    await parts.steady.tasks.sleep(limits.forwardSlowMs)
+    const channels = () => channelsOf(flowsOf(parts, link).out)
+    const wanted = () => channels().get('subject')?.names ?? []
+    for (const channel of channels().values()) await rewindSource(parts, { link, namespace, channel }, wanted)
+    if (hubTables.site.get(parts, link)?.ticketHash === site.ticketHash)
+      await hubTables.site.put(parts, link, { ...site, isSuccessor: undefined })
   }
 
   #probeOthers(link: string): void {

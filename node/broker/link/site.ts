@@ -144,8 +144,8 @@ export class Site {
       if (frame.type === 'terms') return this.#changes.run(() => this.#onTerms(open, frame))
       if (frame.type !== 'refused' && !open.isAdmitted) throw new WireError('the hub has not stated its terms')
       if (frame.type !== 'refused') return onFlowFrame(frame, payload, open)
-      refusal = frame.reason
-      return void connection.end(refusal)
+      if (!frame.isTemporary) refusal = frame.reason
+      return void connection.end(frame.reason)
     }
     const isExpecting = () => !open.isAdmitted || open.outbound.isExpecting
     const connection: LinkConnection = new LinkConnection(socket, steady, 'site', { onFrame, isExpecting })

@@ -61,10 +61,16 @@ export async function prepareSource(parts: ForwardParts, end: End, wanted: () =>
   const log = kind === 'log' ? logs.entries.find(name) : logs.queues.catalog.find(name)?.entry
   // A backup must have the names of the records, even if it is taken before the first connection.
   await Promise.all((log ? topicsOf(log) : []).map((topic) => logs.origins.upTo(topic, -1)))
-  if (kind !== 'log') return
-  const group = groupOf(parts, end)
-  for (const { partition, next } of (await group.status()).partitions)
-    if (next === undefined) await group.seek('earliest', { partition })
+  if (kind === 'log' && log !== undefined) await groupOf(parts, end).beginAtEarliest(topicsOf(log))
+}
+
+/** Makes the source send its copies again, for a site that has none of them. The backlog of subjects stays. */
+export async function rewindSource(parts: ForwardParts, end: End, wanted: () => readonly string[]): Promise<void> {
+  const { kind } = end.channel
+  if (kind === 'subject') return prepareSubjects(parts, { ...subjectCursorOf(end, wanted), retainedFor: 'all' })
+  if (kind === 'topic') await forgetSource(parts, end)
+  await prepareSource(parts, end, wanted)
+  if (kind === 'log') await groupOf(parts, end).seek('earliest')
 }
 
 export async function openSource(
@@ -145,7 +151,7 @@ function subjectCursorOf(end: End, wanted: () => readonly string[]): SubjectCurs
     namespace: end.namespace,
     key: sessionOf(end),
     deadLetter: storedNameOf(end.namespace, `${cursorOf(end)}.dead`) as string,
-    hasRetained: true,
+    retainedFor: 'new',
     filters(had) {
       const isRelated = (old: string) => wanted().some((each) => filterCovers(old, each) || filterCovers(each, old))
       const kept = had.filter(isRelated)

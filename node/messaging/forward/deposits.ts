@@ -30,7 +30,7 @@ export interface Depositor {
   readonly isOrdered: boolean
 }
 
-/** A leader on another peer gets the parcels as `data`. Without any, the leader forgets the depositor. */
+/** A leader on another peer gets the parcels as `data`. */
 const depositCall: LeaderCall<
   Depositor & { parcels?: readonly Parcel[]; data?: Uint8Array[] },
   { count: number; closure?: string }
@@ -50,9 +50,8 @@ export class Deposits {
 
   constructor(logs: Context) {
     this.#logs = logs
-    logs.calls.serve(depositCall, (replica, { data, parcels, ...depositor }) => {
-      const given = data?.[0] === undefined ? parcels : decodeParcels(data[0])
-      return given === undefined ? forget(replica, depositor) : this.#answer(replica, depositor, given)
+    logs.calls.serve(depositCall, (replica, { data, parcels = [], ...depositor }) => {
+      return this.#answer(replica, depositor, data?.[0] === undefined ? parcels : decodeParcels(data[0]))
     })
   }
 
@@ -90,11 +89,6 @@ export class Deposits {
       const problem = outcomes.find((outcome) => outcome.problem !== undefined)?.problem
       return { count: problem === undefined ? parcels.length : 0, problem }
     })
-  }
-
-  /** Rejects with `NoMajority`. */
-  async forget(topic: TopicName, name: string): Promise<void> {
-    await this.#logs.calls.ask(topic, depositCall, { name, isOrdered: false }, limits.forwardPatienceMs)
   }
 
   #checked(name: TopicName, parcel: Parcel): Parcel | Promise<Parcel> {
@@ -189,12 +183,6 @@ export class Deposits {
     })
     return encodeBlock(records, { first: 0, next: records.length })
   }
-}
-
-async function forget(replica: Replica, { name }: Depositor): Promise<{ count: number } | undefined> {
-  if (!replica.setRegisters(new Map([[registerPrefix + name, new Uint8Array()]]))) return undefined
-  await new Promise<void>((resolve) => replica.confirm(resolve))
-  return { count: 0 }
 }
 
 /** A character of the key or of a header takes up to three bytes. */

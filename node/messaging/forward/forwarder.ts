@@ -40,6 +40,9 @@ export class FlowBlocked extends Error {
   override readonly name = 'FlowBlockedError'
 }
 
+/** A flow must open its source again, as after a change of its filters. That is no problem. */
+export class FlowInterrupted extends FlowBlocked {}
+
 /** The broker's own errors, as for a quota. */
 const isRefusal = (error: unknown) => 'refusal' in Object(error)
 export const flowErrors: Expected = [isError, isRefusal, 'FlowBlockedError', 'AbortError', ...diskErrors]
@@ -83,7 +86,8 @@ export class Forwarder {
       signal.addEventListener('abort', stop)
       await this.#attempt(run).catch((error) => {
         clock.tasks.report('forward messages', error, flowErrors)
-        this.#problem = String(Object(error).message)
+        if (!(error instanceof FlowInterrupted || isError(error, 'PeerClosed')))
+          this.#problem = String(Object(error).message)
       })
       signal.removeEventListener('abort', stop)
       await pause(clock, Math.min(limits.forwardRetryMsMax, limits.forwardRetryMsMin * 2 ** this.#failures++), signal)

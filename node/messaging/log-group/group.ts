@@ -324,6 +324,14 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     return member
   }
 
+  /** Makes a new group count what it misses. Unlike a seek, this changes nothing for a member that has begun. */
+  async beginAtEarliest(topics: readonly TopicName[]): Promise<void> {
+    for (const [partition, topic] of topics.entries()) {
+      const value = (await this.#progressFrom(topic, partition, 'earliest')).encode(0, undefined)
+      await this.#parts.logs.setRegister(topic, { name: this.#register, value, expect: 0 })
+    }
+  }
+
   #refuseCoordinated(): void {
     if (this.#isCoordinated) throw invalidOption('name', `is ${this.name}: only Kafka clients can join this group`)
   }

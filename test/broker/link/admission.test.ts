@@ -1,6 +1,7 @@
 /** Who may use a link, and for which flows. */
 import * as assert from 'uvu/assert'
 import { decodeLinkInvite, encodeLinkInvite } from '../../../node/broker/link/entries.ts'
+import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { drain, link, linked, numbers, reaches, recordsOf, summaryOf, valuesOf } from './kit.ts'
 
@@ -80,6 +81,61 @@ test('a new invite gives the link to another site', () =>
     await reaches(world, site, 'refused')
     for (const peer of [site, next]) await peer.queue('orders').send(peer.name)
     assert.equal(valuesOf(await drain(hub, 'orders')), [next.name])
+  }))
+
+test('a site that replaces another gets all copies, but a site that is invited again gets none twice', () =>
+  linked({ hubs: 3 }, async (world, [hub], [site]) => {
+    const flows = { out: ['log:catalog', 'topic:prices', 'subject:a/#'] }
+    await link(world, hub, site, flows)
+    await Promise.all([hub.log('catalog').append(1), hub.publish('prices', 1)])
+    await hub.subjects().publish('a/price', 1, { retain: true })
+    const holds = async (peer) => {
+      await world.sleep(10_000)
+      const all = [recordsOf(peer, 'catalog'), peer.read('prices'), peer.subjects().retained('a/#')]
+      assert.equal((await Promise.all(all)).map(valuesOf), [[1], [1], [1]])
+    }
+    await holds(site)
+    await link(world, hub, site, flows)
+    await holds(site)
+    const next = await world.addPeer({ cluster: 'next' })
+    await link(world, hub, next, flows)
+    await holds(next)
+  }))
+
+test('a log that flows again stores no record twice', () =>
+  linked({}, async (world, [hub], [site]) => {
+    const flows = { in: ['log:sales', 'queue:orders'] }
+    const passes = async (n) => {
+      await site.log('sales').append(n)
+      await world.sleep(10_000)
+      assert.equal(valuesOf(await recordsOf(hub, 'sales')), numbers(n + 1))
+    }
+    await link(world, hub, site, flows)
+    await passes(0)
+    await hub.links.configure('shop', orders)
+    await world.sleep(5_000)
+    await hub.links.configure('shop', flows)
+    await passes(1)
+    for (const peer of [hub, site]) await peer.links.delete('shop')
+    await link(world, hub, site, flows)
+    await passes(2)
+  }))
+
+test('a hub without its majority says so on both sides', () =>
+  linked({ hubs: 3, hub: { production: true } }, async (world, [hub, ...others], [site]) => {
+    await link(world, hub, site, orders)
+    for (const peer of others) await peer.crash()
+    await world.sleep(5_000)
+    await site.restart()
+    for (const peer of [site, hub]) await world.until(async () => /majority/.test(await problemOf(peer)))
+    assert.is((await summaryOf(site)).state, 'offline')
+  }))
+
+test('many first links can be made at once, and a mistyped flow is refused', () =>
+  linked({ sites: 0 }, async (_, [hub]) => {
+    await Promise.all(numbers(100).map((n) => hub.links.configure(`shop-${n}`, orders)))
+    for (const flow of ['queue:a,queue:b', 'queue:{Link}'])
+      assert.is((await refusal(hub.links.configure('shop', { in: [flow] }))).code, 'InvalidOption')
   }))
 
 test('the hub narrows a link at once, and widens it only with consent', () =>

@@ -232,4 +232,15 @@ test('a binding stores the subjects in its log once, through failovers', () =>
     await world.until(async () => (await peers[1].subjects().subscribers()).length === 0)
   }))
 
+test('a binding that cannot store is a trouble of the peer, until it is removed', () =>
+  linked({ sites: 0 }, async (world, [peer]) => {
+    const troubles = async () => JSON.stringify((await peer.status()).troubles)
+    await peer.subjects().bindLog('readings', 'a')
+    await peer.log('readings').terminate()
+    await peer.subjects().publish('a', 1)
+    await world.until(async () => (await troubles()).includes('log readings is terminated'))
+    await peer.subjects().unbindLog('readings', 'a')
+    await world.until(async () => (await troubles()) === '[]')
+  }))
+
 test.run()

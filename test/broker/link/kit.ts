@@ -2,10 +2,10 @@
 import { simulate } from '../../../sim/index.ts'
 
 /** Starts a hub and a site, and passes the peers of each to `story`. */
-export function linked({ hubs = 1, sites = 1, seed = 1, site = {}, limitMs = 3_600_000 }, story) {
+export function linked({ hubs = 1, sites = 1, seed = 1, hub = {}, site = {}, limitMs = 3_600_000 }, story) {
   const cluster = (name, length, own) =>
     Array.from({ length }, (_, at) => ({ name: `${name}${at}`, cluster: name, expectPeers: length, ...own }))
-  const peers = [...cluster('hub', hubs, { isHub: true }), ...cluster('site', sites, site)]
+  const peers = [...cluster('hub', hubs, { isHub: true, ...hub }), ...cluster('site', sites, site)]
   return simulate({ peers, seed, limitMs }, (world) =>
     story(world, world.peers.slice(0, hubs), world.peers.slice(hubs)),
   )
