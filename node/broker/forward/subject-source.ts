@@ -1,5 +1,6 @@
 /** Takes the messages of subjects through a session that never expires. */
 import { Wakeup } from '../../base/async.ts'
+import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import { FlowBlocked, FlowInterrupted, type Source } from '../../messaging/forward/forwarder.ts'
@@ -23,10 +24,34 @@ export interface SubjectCursor {
 /** Begins the origin of a retained value that a new filter gets. Such values come in no order. */
 export const retainedOrigin = 'retained/'
 
+const prepareAttempts = 5
+
 /** Gives the session its filters, so that it keeps the messages from now on. A running source starts again. */
 export async function prepareSubjects(parts: ForwardParts, cursor: SubjectCursor): Promise<void> {
-  const { session } = await claim(parts, cursor, { hasRoom: () => false, onMessage() {} }, () => {})
-  await session.release()
+  // The source may take the session at the same moment, and then stores the filters itself.
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const { session } = await claim(parts, cursor, { hasRoom: () => false, onMessage() {} }, () => {})
+      return await session.release()
+    } catch (error) {
+      const isOvertaken = error instanceof FlowBlocked || isError(error, 'PeerClosed')
+      if (!isOvertaken || attempt === prepareAttempts) throw error
+      if ((await getsFilters(parts, cursor)) && cursor.retainedFor !== 'all') return
+    }
+  }
+}
+
+/** Waits a while for the session's owner to store the filters. */
+async function getsFilters({ subjects, steady }: ForwardParts, cursor: SubjectCursor): Promise<boolean> {
+  const { table } = await subjects.space(cursor.namespace).sessions()
+  for (const end = steady.now() + limits.forwardPatienceMs; steady.now() < end; ) {
+    await steady.tasks.sleep(limits.forwardRetryMsMin)
+    const stored = table.rows.get(cursor.key)?.session?.filters ?? []
+    const isStored = ({ filter, selector }: SubjectFilter) =>
+      stored.some((each) => each.filter === filter && each.selector === selector?.text)
+    if (cursor.filters(stored.map(({ filter }) => filter)).every(isStored)) return true
+  }
+  return false
 }
 
 export async function forgetSubjects({ subjects }: ForwardParts, namespace: string, key: string): Promise<void> {

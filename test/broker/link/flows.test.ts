@@ -232,6 +232,15 @@ test('a binding stores the subjects in its log once, through failovers', () =>
     await world.until(async () => (await peers[1].subjects().subscribers()).length === 0)
   }))
 
+test('a binding is made although its forwarder on another peer takes the session meanwhile', () =>
+  linked({ hubs: 3, sites: 0, hub: { production: true } }, async (world, peers) => {
+    for (const [at, peer] of peers.entries())
+      await world.link(peer, peers[(at + 1) % 3], { delayMs: 60, jitterMs: 200 })
+    await Promise.all(numbers(12).map((n) => peers[n % 3].subjects().bindLog(`log-${n % 6}`, `a/${n}`)))
+    await peers[0].subjects().publish('a/7', 7)
+    await world.until(async () => (await recordsOf(peers[0], 'log-1')).length === 1)
+  }))
+
 test('a binding that cannot store is a trouble of the peer, until it is removed', () =>
   linked({ sites: 0 }, async (world, [peer]) => {
     const troubles = async () => JSON.stringify((await peer.status()).troubles)
