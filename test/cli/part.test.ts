@@ -93,6 +93,7 @@ test('every command has help, with --json', () => {
       'user',
       'namespace',
       'tenant',
+      'link',
       'apply',
       'export',
       'dev',
