@@ -44,6 +44,8 @@ export class CouncilKeeper {
   #electing: Promise<void> | undefined
   /** The number of attempts to replace the current council. */
   #tries = 0
+  /** The time until which another peer's election may still be running. */
+  #yieldUntil = Number.NEGATIVE_INFINITY
   /** The number of consecutive ticks in which the council has needed a successor. */
   #dueTicks = 0
   /** When the table of names reaches this size, we count again how many of its names have been released. */
@@ -151,6 +153,8 @@ export class CouncilKeeper {
     if (council.id !== this.council.id || invariants.isBroken) return unable
     const verdict = this.#arbiter.answer(question)
     if (invariants.isBroken) return unable
+    if (question.type === 'seal' && verdict.outcome === 'granted' && question.ballot.by !== this.#succession.ballot?.by)
+      this.#yieldUntil = this.#options.clock.now() + this.attemptMs(0)
     await this.#promises.save()
     if (question.type !== 'seal' && question.type !== 'elect') return { council, verdict }
     return { council, verdict: { ...verdict, known: topRanked(this.#options.members.known()) } }
@@ -163,6 +167,7 @@ export class CouncilKeeper {
     const ended = this.#term
     this.#term = new AbortController()
     this.#tries = this.#dueTicks = 0
+    this.#yieldUntil = Number.NEGATIVE_INFINITY
     this.#countAt = this.#arbiter.size + limits.claimsReleasedMax
     ended.abort()
     this.#beginTicking()
@@ -184,15 +189,19 @@ export class CouncilKeeper {
   }
 
   #share(act: (council: Council, signal: AbortSignal) => Promise<void>): Promise<void> {
-    this.#electing ??= this.rounds
-      .within(this.attemptMs(this.#tries), [this.term], (signal) => {
-        this.#tries++
-        return act(this.council, signal)
-      })
-      .finally(() => {
-        this.#electing = undefined
-      })
+    this.#electing ??= this.#attempt(act).finally(() => {
+      this.#electing = undefined
+    })
     return this.#electing
+  }
+
+  /** Lets another peer's election end first. Over slow links, the peers would otherwise outbid each other for ever. */
+  async #attempt(act: (council: Council, signal: AbortSignal) => Promise<void>): Promise<void> {
+    const [{ term }, { clock, random }] = [this, this.#options]
+    const waitMs = Math.min(this.#yieldUntil - clock.now(), this.attemptMs(0))
+    if (waitMs > 0) await this.rounds.pause(waitMs * (1 + random.float() / 2), [term])
+    if (term.aborted) return
+    await this.rounds.within(this.attemptMs(this.#tries++), [term], (signal) => act(this.council, signal))
   }
 
   /** Elects the next council, but only if enough peers respond for the election to be likely to succeed. */

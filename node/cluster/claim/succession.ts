@@ -33,6 +33,8 @@ export class Succession {
   #unfit: readonly PeerId[] = []
   /** The peers that did not respond in the last attempt. */
   missing: readonly string[] = []
+  /** The ballot of this peer's last attempt. */
+  ballot: Ballot | undefined
 
   constructor(options: SuccessionOptions) {
     this.#options = options
@@ -95,6 +97,7 @@ export class Succession {
     if (invariants.isBroken) return
     if (council.epoch === 0 && !(await this.#awaitDiscovery(signal))) return
     const ballot = { round: ++this.#round, by: newId() }
+    this.ballot = ballot
     const sealed = await this.#vote(council, signal, (peer, over) => this.#seal(peer, council, ballot, over))
     if (sealed === undefined) return
     // If a peer has already accepted a successor, that successor may have been elected, so propose it again (rule 6).

@@ -22,6 +22,23 @@ test(
   slow,
 )
 
+for (const seed of [1, 2, 3, 4])
+  test(
+    `peers that compete over slow links elect their first council in time (seed ${seed})`,
+    () => {
+      const story = async ({ world, hosts }) => {
+        world.network.setQuality(() => ({ delayMs: 60, jitterMs: 200 }))
+        const results = await Promise.all(hosts.map((host) => claim(host, host.name, { timeoutMs: 8_000 })))
+        assert.equal(new Set(results.map(({ outcome }) => outcome)), new Set(['won']))
+      }
+      return withMesh(3, story, {
+        seed,
+        options: { production: true, expectPeers: 3, mesh: 'the secret of the slow cluster' },
+      })
+    },
+    slow,
+  )
+
 test(
   'a claimant that backs off is not starved by peers that keep claiming the same name',
   () =>
