@@ -72,6 +72,7 @@ export async function restoreSite(stage: Stage): Promise<void> {
   say(`back up ${site.name}`)
   await world.partition([site])
   await last(stage, 3_000)
+  const had = await receivedBy(site)
   await site.crash()
   const [backup, since] = [await site.backUp(), world.now]
   await world.heal()
@@ -80,8 +81,27 @@ export async function restoreSite(stage: Stage): Promise<void> {
   say(`restore ${site.name}`)
   await site.restore(backup)
   const until = world.now
-  ledger.excuse(
-    ({ sender, sentAt }, mesh) => sentAt <= until && (mesh === 'shop0' || (sender === site.name && sentAt >= since)),
-  )
+  ledger.excuse(({ flow, value, sender, sentAt }, mesh) => {
+    const isLost = mesh === 'shop0' ? !had.has(`${flow} ${value}`) : sender === site.name && sentAt >= since
+    return isLost && sentAt <= until
+  })
   await site.restart()
+}
+
+/** Returns each message that the hub has given to the first site, as its flow and its value. */
+async function receivedBy(site: SimulatedPeer): Promise<Set<string>> {
+  const jobs = await site.queue<string>('jobs-shop0').browse({ max: 1_000 })
+  const prices = await valuesInLog(site, 'prices')
+  return new Set([...jobs.map(({ value }) => `jobs-shop0 ${value}`), ...prices.map((value) => `prices ${value}`)])
+}
+
+export async function valuesInLog(peer: SimulatedPeer, name: string): Promise<string[]> {
+  const [log, all] = [peer.log<string>(name), [] as string[]]
+  const end = (await log.status()).state[0]?.end ?? 0
+  if (end > 0)
+    for await (const { value, offset } of log.read({ from: 'earliest', partition: 0 })) {
+      all.push(value)
+      if (offset >= end - 1) break
+    }
+  return all
 }

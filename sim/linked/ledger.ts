@@ -1,6 +1,7 @@
 /** Records what the senders of a linked run were told, and judges what a destination has stored. */
 
 interface Sent {
+  readonly flow: string
   readonly value: string
   readonly sender: string
   readonly sentAt: number
@@ -45,7 +46,7 @@ export class Ledger {
     const own = senders.get(sender) ?? []
     this.#flows.set(flow, senders.set(sender, own))
     const start = this.#starts.get(sender) ?? 0
-    const sent = { value: `${sender} ${own.length}`, sender, sentAt: now, start, isConfirmed: false }
+    const sent = { flow, value: `${sender} ${own.length}`, sender, sentAt: now, start, isConfirmed: false }
     own.push(sent)
     await act(sent.value)
     sent.isConfirmed = true

@@ -5,7 +5,7 @@
 import { GrapevineError } from '../../node/index.ts'
 import { ProcessDied, type SimulatedPeer } from '../story/peer.ts'
 import { simulate } from '../story/simulate.ts'
-import { longOutage, loseDisk, restoreSite, type Stage, shortFault } from './faults.ts'
+import { longOutage, loseDisk, restoreSite, type Stage, shortFault, valuesInLog } from './faults.ts'
 import { type Expectation, Ledger } from './ledger.ts'
 import { type Flow, peersOf, type Shape, shapes } from './shapes.ts'
 
@@ -121,23 +121,14 @@ async function judge({ world, meshes, ledger }: Stage, { flows }: Shape, classic
 /** Returns a function that lists all that the destination has stored so far. */
 function readerOf(peer: SimulatedPeer, { kind, name }: Flow): () => Promise<string[]> {
   if (kind === 'topic') return async () => (await peer.read<string>(name, { idleMs: 500 })).map(({ value }) => value)
+  if (kind !== 'queue') return () => valuesInLog(peer, name)
   const received = new Map<string, string>()
+  const take = () => peer.queue<string>(name).receive({ max: 1_000, waitMs: 500 })
   return async () => {
-    if (kind === 'queue') {
-      const take = () => peer.queue<string>(name).receive({ max: 1_000, waitMs: 500 })
-      for (let some = await take(); some.length > 0; some = await take()) {
-        for (const { id, value } of some) received.set(id, value)
-        await Promise.all(some.map((each) => each.ack()))
-      }
-      return [...received.values()]
+    for (let some = await take(); some.length > 0; some = await take()) {
+      for (const { id, value } of some) received.set(id, value)
+      await Promise.all(some.map((each) => each.ack()))
     }
-    const [log, all] = [peer.log<string>(name), [] as string[]]
-    const end = (await log.status()).state[0]?.end ?? 0
-    if (end > 0)
-      for await (const { value, offset } of log.read({ from: 'earliest', partition: 0 })) {
-        all.push(value)
-        if (offset >= end - 1) break
-      }
-    return all
+    return [...received.values()]
   }
 }
