@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto'
 import { flushCompileCache } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, InvalidArgumentError } from 'commander'
-import { GrapevineError, isError } from '../../node/index.ts'
+import { GrapevineError, isError, type Peer } from '../../node/index.ts'
 import type { Protocol } from '../../node/serve.ts'
 import type { ChaosEvent, DevCluster, DevOptions, Fault } from '../../node/testing.ts'
 import type { Login } from '../connect/login.ts'
@@ -43,6 +43,7 @@ export function addDev(program: Command): void {
     .option('--seed <n>', 'repeat the choices of an earlier run with --chaos (default: random)', count)
     .option('--allow-push <host>', 'as for `up`. Loopback is always allowed (repeatable)', each)
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
+    .option('--exact', 'refuse the requests that the real brokers refuse, instead of reporting them')
     .option('--json', 'print a `ready` event, and each fault, as JSON lines')
     .action(dev)
 }
@@ -83,7 +84,7 @@ function protocolsIn(text: string): Protocol[] {
 }
 
 async function dev(command: string[], given: DevOptions & { json?: boolean; definitions?: string }): Promise<void> {
-  const { peers, serve, randomPorts = false, bind, advertise, data, strict, allowPush, chaos, json } = given
+  const { peers, serve, randomPorts = false, bind, advertise, data, strict, exact, allowPush, chaos, json } = given
   const { seed = chaos && randomInt(1_000_000) } = given
   const onFault = ({ fault, what }: ChaosEvent) => {
     if (json) writeJson({ event: 'fault', fault, what }).catch(tellIfUnexpected)
@@ -93,7 +94,21 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
   // With a command, a signal ends this process until the command has started, and then goes to the command.
   const stop = command.length === 0 ? stopSignal() : new AbortController().signal
   const { startCluster } = await import('../../node/testing.ts')
-  const options = { peers, serve, randomPorts, bind, advertise, data, strict, allowPush, token, chaos, seed, onFault }
+  const options = {
+    peers,
+    serve,
+    randomPorts,
+    bind,
+    advertise,
+    data,
+    strict,
+    exact,
+    allowPush,
+    token,
+    chaos,
+    seed,
+    onFault,
+  }
   const file = given.definitions === undefined ? undefined : await readDefinitions(given.definitions)
   const starting = startCluster({ ...options, definitions: file?.definitions })
   const explained = (error: unknown) =>
@@ -110,6 +125,7 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
     if (isExposed && !json)
       note('For commands, or a console beyond loopback, start with GRAPEVINE_TOKEN. `grapevine open` creates a link.')
     for (const warning of cluster.warnings) tell(warning)
+    for (const { peer } of cluster.members) tellInvalidRequests(peer).catch(tellIfUnexpected)
     if (chaos?.length && !json) tell(`chaos is on: repeat this run with --seed ${seed}`)
     if (isExposed)
       tell(`${paint('yellow', 'no login')} on ${bind}: anybody on the network can read, send and delete messages`)
@@ -119,6 +135,12 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
   } finally {
     await cluster.close()
   }
+}
+
+async function tellInvalidRequests(peer: Peer): Promise<void> {
+  for await (const event of peer.events())
+    if (event.type === 'request-invalid')
+      tell(`${paint('yellow', 'invalid')} ${event.protocol} refuses ${event.request}. So does \`dev --exact\``)
 }
 
 /** Chooses the link and variables to print. The `ready` event is a program's only way to learn a generated token. */

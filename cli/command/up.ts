@@ -169,6 +169,7 @@ function start(data: string | null, options: UpOptions, stop: AbortSignal): Prom
     maxMemoryBytes: options.maxMemory,
     allowPush: options.allowPush,
     strict: options.strict,
+    exact: options.exact,
     name,
     zone: options.zone,
     role: options.role,

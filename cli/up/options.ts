@@ -28,6 +28,7 @@ export interface UpOptions extends PlaceOptions {
   minFreeDisk?: number
   maxMemory?: number
   strict?: boolean
+  exact?: boolean
   allowPush?: string[]
   definitions?: string
   monitor?: string
@@ -223,6 +224,7 @@ function addProtocolOptions(command: Command): void {
       each,
     )
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
+    .option('--exact', 'refuse the requests that the real brokers refuse, instead of reporting them')
     .option(
       '--kafka-advertise <host[:port]>',
       'the address at which Kafka clients reach this peer. Clients learn all peers that have this option, and fail over between them',

@@ -24,6 +24,7 @@ export const severeEvents = [
   'file-refused',
   'entry-skipped',
   'option-unmet',
+  'request-invalid',
   'task-failed',
 ] as const satisfies PeerEvent['type'][]
 

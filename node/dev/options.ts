@@ -24,6 +24,8 @@ export interface DevOptions {
   definitions?: unknown
   /** See `PeerOptions.strict`. */
   strict?: boolean | undefined
+  /** See `PeerOptions.exact`. */
+  exact?: boolean | undefined
   /** Further endpoints that the peers may call, besides loopback. See `PeerOptions.allowPush`. */
   allowPush?: readonly string[] | undefined
   /** The faults that strike by themselves. With an empty list, faults come only from `inject`. */
@@ -49,6 +51,7 @@ const devOptions = z.strictObject({
   advertise: text,
   data: text,
   strict: flag,
+  exact: flag,
   allowPush: z.array(z.string()).optional().describe('takes a list of hosts or addresses'),
   definitions: z.unknown().optional(),
   token: text,

@@ -107,6 +107,8 @@ export interface PeerOptions {
   maxMemoryBytes?: number
   /** If true, the served protocols refuse the options that they would accept without effect. Default: false. */
   strict?: boolean
+  /** If true, the served protocols refuse the requests that their own brokers refuse. Default: false. */
+  exact?: boolean
   /**
    * The HTTP endpoints that this peer may call for `Queue.push` and SNS. Default: none. An entry is a host name,
    * `*.example.org`, `*` for any public host, an IP address, a range such as `10.0.0.0/8`, or `loopback`, and can end
@@ -224,6 +226,7 @@ const shape = z.strictObject({
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   neverAlone: z.boolean().optional().describe('takes true or false'),
   strict: z.boolean().default(false).describe('takes true or false'),
+  exact: z.boolean().default(false).describe('takes true or false'),
   production: z.boolean().optional().describe('takes true or false'),
   neverDrop: z.boolean().optional().describe('takes true or false'),
   minFreeBytes: z.int().min(0).optional().describe('takes a whole number of bytes'),

@@ -320,5 +320,7 @@ export type PeerEvent =
   | { type: 'entry-skipped'; entry: string; author?: PeerId; reason: string; time: number }
   /** A client has set an option that is accepted without effect. See docs/reference/options.md. */
   | { type: 'option-unmet'; protocol: string; option: string; reason: string; time: number }
+  /** A client has sent a request that its own broker refuses. A peer with `exact` refuses it too. */
+  | { type: 'request-invalid'; protocol: string; request: string; time: number }
   /** Background work failed with an unexpected error. The peer's log has the stack trace. */
   | { type: 'task-failed'; task: string; reason: string; time: number }

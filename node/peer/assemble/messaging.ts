@@ -216,7 +216,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   })
   onClose(() => logs.close())
   onClose(() => void logs.bindings.close().catch(clock.tasks.reporting('end the bindings of logs')))
-  const unmet = new UnmetOptions(events, options.strict)
+  const unmet = new UnmetOptions(events, options.strict, options.exact)
   const schemas: MeshSchemas = new MeshSchemas({
     logs,
     gate,
