@@ -80,7 +80,7 @@ async function up(options: UpOptions): Promise<void> {
     if (file !== undefined) await started(applyAtStart(peer, file), stop)
     for (const listener of listeners) served.set(listener, await serve(peer, listener))
     // These open last, because their answers tell `grapevine wait` and probes that the peer is ready.
-    gateway = await openApi(peer, data, options.api, servingOptionsOf(options).tls)
+    gateway = await openApi(peer, data, options.api, servingOptionsOf(options))
     if (options.monitor !== undefined) monitor = await startMonitor({ peer, listen: options.monitor })
     const serves = Object.fromEntries([...served].map(([listener, { endpoint }]) => [labelOf(listener), endpoint]))
     const ready = {
@@ -125,13 +125,33 @@ async function up(options: UpOptions): Promise<void> {
 }
 
 /** Throws `InvalidOption`. */
-function servingOptionsOf(given: UpOptions): Pick<ListenerOptions, 'users' | 'tls' | 'tokenKey'> {
-  const { user, users, tokenKey, tlsCert: cert, tlsKey: key, tlsCa: ca } = given
-  const options = { users: users ?? user, tokenKey }
+function servingOptionsOf(
+  given: UpOptions,
+): Pick<ListenerOptions, 'users' | 'tls'> & ReturnType<typeof tokenOptionsOf> {
+  const { user, users, tlsCert: cert, tlsKey: key, tlsCa: ca } = given
+  const options = { users: users ?? user, ...tokenOptionsOf(given) }
   if (cert === undefined && key === undefined && ca === undefined) return options
   if (cert !== undefined && key !== undefined) return { ...options, tls: { cert, key, ca } }
   const sentence = '--tls-cert and --tls-key need each other, and --tls-ca needs both'
   throw new GrapevineError('InvalidOption', sentence, { option: 'tls' })
+}
+
+/** Throws `InvalidOption`. */
+function tokenOptionsOf(
+  given: UpOptions,
+): Pick<ListenerOptions, 'oidc' | 'tokenKey' | 'tokenIssuer' | 'tokenAudience'> {
+  const { tokenKey, tokenIssuer, tokenAudience, oidcIssuer: issuer, oidcAudience: audience } = given
+  const { oidcScopePrefix: scopePrefix, oidcScopeClaim: scopeClaims } = given
+  const options = { tokenKey, tokenIssuer, tokenAudience }
+  if (tokenKey === undefined && (tokenIssuer ?? tokenAudience) !== undefined) {
+    const sentence = '--token-issuer and --token-audience need --token-key. For an identity provider, use --oidc-issuer'
+    throw new GrapevineError('InvalidOption', sentence, { option: 'tokenKey' })
+  }
+  if ((issuer ?? audience ?? scopePrefix ?? scopeClaims) === undefined) return options
+  if (issuer && audience) return { ...options, oidc: { issuer, audience, scopePrefix, scopeClaims } }
+  throw new GrapevineError('InvalidOption', 'the --oidc options need --oidc-issuer and --oidc-audience', {
+    option: 'oidc',
+  })
 }
 
 /** Throws `InvalidOption`. */

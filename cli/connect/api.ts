@@ -1,6 +1,8 @@
 /** Opens the local API with the token and port of the previous run, so that clients can reconnect after a restart. */
+
 import { validateHeaderValue } from 'node:http'
 import { type Gateway, GrapevineError, type Peer, startGateway } from '../../node/index.ts'
+import type { ListenerOptions } from '../../node/serve.ts'
 import { lastApiIn, tokenIn } from './folder.ts'
 
 type Tls = { cert: string; key: string }
@@ -8,14 +10,19 @@ type Tls = { cert: string; key: string }
 const onLoopback = /^(localhost|127\.[\d.]+|\[::1\]):/
 
 /** `folder` is the data directory, or null for a peer in memory. `listen` is `--api`. Throws like `startGateway`. */
-export async function openApi(peer: Peer, folder: string | null, listen?: string, tls?: Tls): Promise<Gateway> {
+export async function openApi(
+  peer: Peer,
+  folder: string | null,
+  listen?: string,
+  { tls, oidc }: Pick<ListenerOptions, 'tls' | 'oidc'> = {},
+): Promise<Gateway> {
   // A token or address that cannot be read, for example after a start with `sudo`, is replaced with a new one.
   const known = <T>(read: (folder: string) => Promise<T>) =>
     folder === null ? undefined : read(folder).catch(() => undefined)
   // GRAPEVINE_TOKEN can set the token, because a peer in memory has no directory where commands could read it.
   const token = process.env.GRAPEVINE_TOKEN?.trim() || (await known(usableTokenIn))
   const remote = remoteOf(listen, tls)
-  const options = { peer, remote, ...(token && { token }) }
+  const options = { peer, remote, oidc, ...(token && { token }) }
   if (listen !== undefined && remote === undefined)
     return startGateway({ ...options, listen: listen.replace(/\?plain$/, ''), plain: listen.endsWith('?plain') })
   const last = await known(lastApiIn)

@@ -71,7 +71,7 @@ function optionsIn(protocol: string, query: string): Partial<ListenerOptions> {
 /** Fills in the options that apply to all listeners, and numbers the further listeners of a protocol. */
 export function withDefaults(
   listeners: readonly ListenerOptions[],
-  { users, tls, tokenKey, advertise, ...common }: Omit<ListenerOptions, 'protocol'>,
+  { users, tls, tokenKey, oidc, advertise, ...common }: Omit<ListenerOptions, 'protocol'>,
 ): ListenerOptions[] {
   return listeners.map((listener, at) => {
     const unnamed = listeners.slice(0, at).filter(({ protocol, name }) => protocol === listener.protocol && !name)
@@ -79,7 +79,7 @@ export function withDefaults(
     const isFirstKafka = at === listeners.findIndex(({ protocol }) => protocol === 'kafka')
     return {
       ...common,
-      ...(!listener.anonymous && { users, tokenKey }),
+      ...(!listener.anonymous && { users, tokenKey, oidc }),
       ...(!listener.plain && { tls }),
       ...(isFirstKafka && { advertise }),
       ...listener,

@@ -36,6 +36,12 @@ export interface UpOptions extends PlaceOptions {
   user?: Record<string, string>
   users?: string
   tokenKey?: string
+  tokenIssuer?: string
+  tokenAudience?: string
+  oidcIssuer?: string
+  oidcAudience?: string
+  oidcScopePrefix?: string
+  oidcScopeClaim?: string[]
   pulsarMaxMessage?: number
   mqttSessionExpiry?: number
   mqttMaxBacklog?: number
@@ -206,10 +212,19 @@ function addAccessOptions(command: Command): void {
         .argParser(user)
         .conflicts('users'),
     )
+    .option('--oidc-issuer <url>', 'accept the access tokens of this OpenID Connect provider as passwords')
+    .option('--oidc-audience <name>', 'the claim `aud` that an access token must have')
+    .option(
+      '--oidc-scope-prefix <text>',
+      'the prefix of the scopes that give permissions (default: the audience and a dot)',
+    )
+    .option('--oidc-scope-claim <name>', 'a further claim with scopes, such as realm_access.roles (repeatable)', each)
     .option(
       '--token-key <file>',
       "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",
     )
+    .option('--token-issuer <text>', 'the claim `iss` that the tokens of --token-key must have (default: any)')
+    .option('--token-audience <name>', 'the claim `aud` that the tokens of --token-key must have (default: any)')
     .option('--tls-cert <file>', 'the TLS certificate, with its chain, for the ports that --serve and --api open (PEM)')
     .option('--tls-key <file>', 'the private key of the TLS certificate (PEM)')
     .option('--tls-ca <file>', 'the CA certificate (PEM) for verifying clients that log in with a client certificate')

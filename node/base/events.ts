@@ -22,6 +22,7 @@ export const severeEvents = [
   'topic-full',
   'limit-reached',
   'file-refused',
+  'provider-failed',
   'entry-skipped',
   'option-unmet',
   'request-invalid',

@@ -9,6 +9,7 @@ import { Acls } from './acls.ts'
 import { type PasswordHasher, type ScramHash, type ScramKeys, scramKeys } from './passwords.ts'
 import type { Right, User } from './permissions.ts'
 import { Tenancy } from './tenancy.ts'
+import { TokenUser } from './token-user.ts'
 import {
   administratorEntries,
   namesIn,
@@ -128,7 +129,7 @@ export class Account implements User {
 }
 
 export function isReadOnly(user: User): boolean {
-  return user instanceof Account && user.isReadOnly
+  return (user instanceof Account || user instanceof TokenUser) && user.isReadOnly
 }
 
 export interface AccountsOptions {
@@ -180,9 +181,9 @@ export class Accounts {
     return [...this.#known.keys()].sort().flatMap((name) => this.find(name) ?? [])
   }
 
-  /** Returns the user of a Kafka connection from the address `host`. ACLs apply only to the users of the cluster. */
+  /** Returns the user of a Kafka connection from the address `host`. ACLs apply to tokens and to the cluster's users. */
   withAcls(user: User, host: string): User {
-    if (!(user instanceof Account)) return user
+    if (!(user instanceof Account || user instanceof TokenUser)) return user
     const { name } = user
     const allowedIn = (who: string) => this.acls.of(who).flatMap((acl) => (acl.isAllowed ? acl.namespace : []))
     const namespaces = () => [...new Set([...user.namespaces, ...allowedIn(name)])].sort()
@@ -196,7 +197,10 @@ export class Accounts {
         user.mayEnter(namespace) || (namespaces().length > 0 ? namespaces() : allowedIn('*')).includes(namespace),
       may: (right, namespace, resource) => user.may(right, namespace, resource),
       readPattern: (namespace) => user.readPattern(namespace),
-      acls: this.acls.rulingsFor(name, host),
+      get tags() {
+        return user instanceof TokenUser ? user.tags : undefined
+      },
+      acls: this.acls.rulingsFor(name, host, user instanceof TokenUser ? user.subject : undefined),
     }
   }
 
@@ -218,10 +222,14 @@ export class Accounts {
     return () => this.#listeners.delete(listener)
   }
 
+  /** Call this when a user has changed, or when a connection has a new token. */
+  announce(): void {
+    for (const listener of this.#listeners) listener()
+  }
+
   /** Call this with the name of each registry entry that was written or dropped. */
   onEntry(entryName: string): void {
-    if (this.tenancy.onEntry(entryName) || this.acls.onEntry(entryName))
-      for (const listener of this.#listeners) listener()
+    if (this.tenancy.onEntry(entryName) || this.acls.onEntry(entryName)) this.announce()
     const prefix = prefixes.find((each) => entryName.startsWith(each))
     if (prefix === undefined) return
     const [name, part = ''] = namesIn(entryName.slice(prefix.length))
@@ -241,6 +249,6 @@ export class Accounts {
       if (patterns === undefined) known.rights.delete(part)
       else known.rights.set(part, { time, patterns })
     }
-    for (const listener of this.#listeners) listener()
+    this.announce()
   }
 }

@@ -97,9 +97,12 @@ export class Acls {
     return [...(this.#byUser.get(user)?.values() ?? [])].flatMap((acls) => [...acls])
   }
 
-  rulingsFor(user: string, host: string): Rulings {
+  /** Only the denying ACLs of `alias` apply. It is a token's subject, which an operator may take for the user's name. */
+  rulingsFor(user: string, host: string, alias?: string): Rulings {
+    const names = alias === undefined ? [user, '*'] : [user, '*', alias]
     const address = addressOf(host)
     const applies = (acl: Acl, namespace: string, operation: AclOperation, resource: AclResource) =>
+      (!acl.isAllowed || acl.user === user || acl.user === '*') &&
       acl.namespace === namespace &&
       acl.resource === resource &&
       (acl.host === '*' || addressOf(acl.host) === address) &&
@@ -108,12 +111,12 @@ export class Acls {
         (acl.isAllowed && implying[operation]?.includes(acl.operation) === true))
     return {
       on: (namespace, operation, resource, name) => {
-        const acls = [...this.#covering(user, name), ...this.#covering('*', name)]
+        const acls = names.flatMap((who) => [...this.#covering(who, name)])
         const applying = acls.filter((acl) => applies(acl, namespace, operation, resource))
         return applying.length === 0 ? undefined : applying.every(({ isAllowed }) => isAllowed)
       },
       readable: (namespace) => {
-        const acls = [...this.of(user), ...this.of('*')].filter((acl) => applies(acl, namespace, 'read', 'topic'))
+        const acls = names.flatMap((who) => this.of(who)).filter((acl) => applies(acl, namespace, 'read', 'topic'))
         const namesOf = (isAllowed: boolean) =>
           acls.flatMap((acl) => (acl.isAllowed === isAllowed ? acl.name + (acl.isPrefix ? '*' : '') : []))
         return { allowed: namesOf(true), denied: namesOf(false) }

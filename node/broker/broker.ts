@@ -43,6 +43,7 @@ import { Guard, requireQueueQuota } from './guard.ts'
 import { LocalSubjects } from './local-subjects.ts'
 import type { BrokerParts } from './parts.ts'
 import { anybody, type User } from './permissions.ts'
+import { ProviderKeys } from './provider-keys.ts'
 import type { SharedCatalogState } from './queue-catalog.ts'
 import { Scope } from './scope.ts'
 import { SnsKeys } from './sns-keys.ts'
@@ -83,6 +84,7 @@ export class Broker {
   readonly endpoints: Endpoints
   readonly pushes: BrokerParts['pushes']
   readonly snsKeys: SnsKeys
+  readonly providerKeys: ProviderKeys
   /** One function for each served protocol, which describes it for `status()`. See `gateway/served.ts`. */
   readonly serving: Set<() => ServedProtocol> = new Set()
   readonly #parts: DefinitionParts
@@ -111,6 +113,7 @@ export class Broker {
     this.endpoints = parts.endpoints
     this.pushes = parts.pushes
     this.snsKeys = new SnsKeys(parts.entries, parts.view)
+    this.providerKeys = new ProviderKeys(parts.entries, parts.view)
     this.#parts = parts
     this.#rerouting = new Rerouting(parts.view)
   }

@@ -109,6 +109,6 @@ export function requireRoutes(
   const [{ routing, parameters }, { user, namespace }] = [parts, guard]
   if (user.isUnrestricted || routing.settings(exchange)?.type !== 'topic') return
   for (const route of routes)
-    if (!parameters.mayRoute(right, [user.name, namespace, routing.nameOf(exchange)], route))
+    if (!parameters.mayRoute(right, [user, namespace, routing.nameOf(exchange)], route))
       throw guard.denial(right, 'topic', route)
 }

@@ -11,6 +11,7 @@ import { type EntryKind, parseValue } from '../cluster/registry/kind.ts'
 import type { Registry } from '../cluster/registry/registry.ts'
 import type { View } from '../cluster/registry/view.ts'
 import type { Accounts } from './accounts.ts'
+import type { User } from './permissions.ts'
 import { entryNameOf, namesIn } from './user-entries.ts'
 
 const prefix = 'parameter/'
@@ -82,12 +83,13 @@ export class Parameters {
   /** Whether the user may use a routing key. Without a topic permission for the exchange, every key is allowed. */
   mayRoute(
     right: 'write' | 'read',
-    names: [user: string, namespace: string, exchange: string],
+    [user, namespace, exchange]: [user: User, namespace: string, exchange: string],
     route: string,
   ): boolean {
-    const routes = this.get('userRoutes', ...names)
+    if (user.mayRoute !== undefined) return user.mayRoute(right, namespace, exchange, route)
+    const routes = this.get('userRoutes', user.name, namespace, exchange)
     if (routes === undefined) return true
-    return getOrAdd(this.#patterns[right], routes, () => routePatternOf(routes[right], names[0], names[1])).matches(
+    return getOrAdd(this.#patterns[right], routes, () => routePatternOf(routes[right], user.name, namespace)).matches(
       route,
     )
   }

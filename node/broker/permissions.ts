@@ -20,6 +20,9 @@ export interface User {
   may(right: Right, namespace: string, name: string): boolean
   /** Set if not even the topic permissions of a user with the same name apply. */
   readonly isUnrestricted?: boolean
+  /** A token's roles and topic permissions. The cluster stores those of its own users as parameters. */
+  readonly tags?: readonly string[] | undefined
+  mayRoute?(right: Right, namespace: string, exchange: string, route: string): boolean
   /** Set for a connection to which Kafka's ACLs apply. */
   readonly acls?: Rulings
   /** Returns the regular expression of the read permission, or undefined if the user may read everything. */

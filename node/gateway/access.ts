@@ -4,7 +4,7 @@
  * address, every client must log in as a user, unless the listener is explicitly `anonymous`.
  */
 
-import { type KeyObject, X509Certificate } from 'node:crypto'
+import { X509Certificate } from 'node:crypto'
 import type { AddressInfo, Server } from 'node:net'
 import { createSecureContext, type Server as SecureServer } from 'node:tls'
 import { GrapevineError, optionError } from '../base/errors.ts'
@@ -21,7 +21,7 @@ import {
 } from './http/guard.ts'
 import { LoginLimit } from './http/login-limit.ts'
 import { isRemoteGuest, type Login, Logins } from './kit/login.ts'
-import { tokenKeyOf } from './kit/token.ts'
+import { type TokenOptions, type Verifiers, verifiersOf } from './token/options.ts'
 import { passwordsOf, type Users } from './users.ts'
 import { WatchedFiles } from './watched-files.ts'
 
@@ -39,7 +39,7 @@ export interface TlsFiles {
 /** The contents of the files that `TlsFiles` names. */
 type Certificate = Readonly<TlsFiles>
 
-export interface AccessOptions {
+export interface AccessOptions extends TokenOptions {
   /** The address to listen on, as `HOST:PORT`. */
   listen: string
   /** Tells a protocol's listeners apart. A client learns only the listeners with the same name on the other peers. */
@@ -55,19 +55,13 @@ export interface AccessOptions {
   /** If true, `users` keep all permissions, but are no administrators. */
   noAdmin?: boolean | undefined
   tls?: TlsFiles | undefined
-  /**
-   * For protocols with a login by token: the key that verifies JSON Web Tokens, as the path of a file or as bytes. The
-   * key is a public key (PEM or DER) or a shared secret.
-   */
-  tokenKey?: string | Uint8Array | undefined
 }
 
-interface Parts extends Pick<AccessOptions, 'name' | 'advertise' | 'anonymous' | 'noAdmin'> {
+interface Parts extends Verifiers, Pick<AccessOptions, 'name' | 'advertise' | 'anonymous' | 'noAdmin'> {
   protocol: string
   where: ListenAddress
   passwords: Awaited<ReturnType<typeof passwordsOf>> | undefined
   certificate: WatchedFiles<Certificate> | undefined
-  tokenKey: KeyObject | undefined
   broker: Broker
 }
 
@@ -90,10 +84,10 @@ export class Access {
    * if an option or a file is invalid.
    */
   static async open(protocol: string, options: AccessOptions, broker: Broker): Promise<Access> {
-    const { listen, name, advertise, anonymous, users, tls, tokenKey } = options
+    const { listen, name, advertise, anonymous, users, tls, oidc } = options
     const where = parseHostPort(listen, 'listen')
     checkListener(options)
-    if (!anonymous && users === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
+    if (!anonymous && (users ?? oidc) === undefined && !isLoopback(where.host) && !(await hasUsers(broker))) {
       const sentence = `${protocol} cannot listen on ${listen} without users, because anybody on the network could use it: add users (--users FILE, or \`grapevine user create\`), listen on 127.0.0.1, or add \`?anonymous\` to the address in --serve`
       throw optionError('users', sentence)
     }
@@ -104,7 +98,7 @@ export class Access {
       advertise,
       anonymous,
       noAdmin: options.noAdmin,
-      tokenKey: tokenKey === undefined ? undefined : await tokenKeyOf(tokenKey),
+      ...(await verifiersOf(options, broker)),
       passwords: users === undefined ? undefined : await passwordsOf(users),
       certificate: tls && (await certificateOf(tls)),
       broker,
@@ -208,8 +202,8 @@ export class Access {
   }
 }
 
-function checkListener({ noAdmin, name, advertise, anonymous, plain, users, tls, tokenKey }: AccessOptions): void {
-  if (anonymous && (users ?? tokenKey) !== undefined)
+function checkListener({ noAdmin, name, advertise, anonymous, plain, users, tls, ...tokens }: AccessOptions): void {
+  if (anonymous && (users ?? tokens.tokenKey ?? tokens.oidc) !== undefined)
     throw optionError('anonymous', 'an anonymous listener has no users')
   if (anonymous && noAdmin) throw optionError('anonymous', 'every client of an anonymous listener is an administrator')
   if (plain && tls !== undefined) throw optionError('plain', 'a plain listener has no certificate')

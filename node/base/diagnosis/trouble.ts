@@ -42,6 +42,12 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
         `Topic ${trouble.topic} has reached the limit on publishers, so this peer does not store records from new publishers.`,
         'Restart the peer with --max-age or --max-bytes, so that retention removes the records of old publishers. Publish through a running peer, because every command with --join counts as a new publisher.',
       )
+    case 'provider-failed':
+      return risk(
+        'provider-failed',
+        `The keys of the identity provider ${trouble.issuer} cannot be fetched: ${trouble.reason}.`,
+        'Tokens that are signed with a known key still work. Check the provider, and the option --oidc-issuer.',
+      )
     case 'option-unmet':
       return risk(
         'option-unmet',

@@ -4,7 +4,7 @@ import { KiB, MiB, second } from './units.ts'
 export const amqp10Limits = {
   /** The size of a frame, and of a frame before the client has logged in. */
   amqp10FrameBytesMax: MiB,
-  amqp10GreetingBytesMax: 16 * KiB,
+  amqp10GreetingBytesMax: 48 * KiB,
   /** The size of a message. It leaves room in a record for the readable copy of the properties. */
   amqp10MessageBytesMax: 16 * MiB - 512 * KiB,
   /** The nesting and the number of the values in a frame, or in the parts of a message that the peer decodes. */

@@ -56,7 +56,7 @@ export const gatewayLimits = {
   /** The dead letters that one redrive can choose by their ids. A longer list is refused. */
   redriveIdsMax: 1_000,
   /** The body of a request that needs no login. A larger request is refused with status 413. */
-  apiLoginBytesMax: 16 * KiB,
+  apiLoginBytesMax: 48 * KiB,
   /** A name that is checked against a user's permissions, or logged. A request with a longer name is refused. */
   apiNameCharsMax: 4_096,
   /**

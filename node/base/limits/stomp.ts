@@ -10,7 +10,7 @@ export const stompLimits = {
   /** The body of a frame. It leaves room for the headers in a record. */
   stompBodyBytesMax: 16 * MiB - 512 * KiB,
   /** The headers and the body of a connection's first frame, each. The client has not logged in yet. */
-  stompGreetingBytesMax: 16 * KiB,
+  stompGreetingBytesMax: 48 * KiB,
   /** Shorter heartbeat intervals are raised to this value, because a busy peer cannot keep them. */
   stompHeartbeatMinMs: second,
   /** The default number of unacknowledged messages for a subscription to a queue and to a topic, as in ActiveMQ. */

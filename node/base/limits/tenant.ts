@@ -42,5 +42,16 @@ export const tenantLimits = {
   /** How often a peer measures the storage of a namespace or tenant that has a quota and receives messages. */
   quotaMeasureMs: 1 * second,
   /** The size of a token in a login. A larger token is refused unread. */
-  tokenCharsMax: 16 * KiB,
+  tokenCharsMax: 32 * KiB,
+  /** How far the clock of an identity provider may be ahead. A token is accepted this long before its `nbf`. */
+  tokenEarlyMs: 60 * second,
+  /** The age at which a login fetches a provider's keys again. A withdrawn key works for this long. */
+  providerKeysMs: 300 * second,
+  /** The least time between two fetches of the keys. A token with an unknown key waits for the next fetch. */
+  providerPauseMs: 1 * second,
+  /** The time for a fetch, and the pause before another attempt. Meanwhile, the last known keys stay in use. */
+  providerTimeoutMs: 4 * second,
+  providerRetryMs: 10 * second,
+  /** The size of a provider's answer. A larger answer counts as an outage. */
+  providerAnswerBytesMax: 1024 * KiB,
 } as const

@@ -305,6 +305,8 @@ export type PeerEvent =
    * until the work resumes.
    */
   | { type: 'limit-reached'; limit: string; topic?: TopicName; reason: string; time: number }
+  /** The keys of an identity provider cannot be fetched. The last known keys stay in use. */
+  | { type: 'provider-failed'; issuer: string; reason: string; time: number }
   /** A client of a protocol such as AMQP failed to log in. `user` is the user name that the client sent. */
   | { type: 'login-refused'; protocol: string; user: string; address: string; reason: string; time: number }
   /** A user has changed something through the HTTP API or an admin API. `action` names the request and its object. */

@@ -87,7 +87,8 @@ export class Connection implements Session, Conversation {
   }
 
   get mayImpersonate(): boolean {
-    return this.#broker.parameters.get('userTags', this.user)?.includes('impersonator') === true
+    const tags = this.#login?.user.tags ?? this.#broker.parameters.get('userTags', this.user)
+    return tags?.includes('impersonator') === true
   }
 
   renew(now: number): void {
@@ -275,7 +276,7 @@ export class Connection implements Session, Conversation {
     else if (name === 'connection.tune-ok' && this.#state === 'tuning') this.#onTuned(fields)
     else if (name === 'connection.open' && this.#state === 'opening') this.#onOpen(fields, this.#login as Login)
     else if (name === 'connection.update-secret' && this.#state === 'open')
-      this.outbox.method(0, 'connection.update-secret-ok')
+      this.#updateSecret(fields, this.#login as Login).catch((error) => this.fail(error, name))
     else throw new AmqpError('COMMAND_INVALID', `${name} is not expected now`)
   }
 
@@ -303,6 +304,15 @@ export class Connection implements Session, Conversation {
     this.#state = 'tuning'
     const proposed = { channelMax: limits.amqpChannelsMax, frameMax: limits.amqpFrameBytesMax }
     this.outbox.method(0, 'connection.tune', { ...proposed, heartbeat: limits.amqpHeartbeatMs / 1_000 })
+  }
+
+  /** As in RabbitMQ, a login with a password has no secret to update. */
+  async #updateSecret({ newSecret }: Fields<'connection.update-secret'>, login: Login): Promise<void> {
+    const [logins, { remoteHost }] = [this.#logins, this.#client.ends]
+    const later = login.token && (await logins.logInWithToken(Buffer.from(newSecret).toString(), remoteHost))
+    if (login.token !== undefined && !logins.renew(login, later, remoteHost))
+      throw new AmqpError('NOT_ALLOWED', 'New secret was refused by one of the backends')
+    if (this.#state === 'open') this.outbox.method(0, 'connection.update-secret-ok')
   }
 
   #onTuned({ frameMax, heartbeat }: Fields<'connection.tune-ok'>): void {

@@ -41,6 +41,10 @@ export class EitherVersion implements Required<Conversation> {
     this.#chosen?.onBlocked?.(shortage)
   }
 
+  onExpired(): boolean {
+    return this.#chosen?.onExpired?.() ?? false
+  }
+
   onAlone(isAlone: boolean): void {
     this.#chosen?.onAlone?.(isAlone)
   }

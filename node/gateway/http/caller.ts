@@ -9,6 +9,7 @@ import type { Account } from '../../broker/accounts.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { Guard } from '../../broker/guard.ts'
 import { anybody } from '../../broker/permissions.ts'
+import type { TokenUser } from '../../broker/token-user.ts'
 import type { Broker } from '../contract.ts'
 import { fieldsOf, type Level, levels, type Need, type Permission, type Permit } from './api/need.ts'
 
@@ -33,16 +34,16 @@ interface Charges {
 export type Finish = (hasSucceeded: boolean) => void
 
 export class Caller implements Permit {
-  readonly #user: { account: Account; broker: Broker } | undefined
+  readonly #user: { account: Account | TokenUser; broker: Broker } | undefined
   /** Set during the first check of a request. A repeated check charges nothing and creates nothing. */
   #charges: Charges | undefined
 
   /** Without `user`, the caller has the peer's token. */
-  constructor(user?: { account: Account; broker: Broker }) {
+  constructor(user?: { account: Account | TokenUser; broker: Broker }) {
     this.#user = user
   }
 
-  get account(): Account | undefined {
+  get account(): Account | TokenUser | undefined {
     return this.#user?.account
   }
 
@@ -56,6 +57,13 @@ export class Caller implements Permit {
     if (account === undefined) return 'token'
     if (account.isRemoved) return 'nothing'
     return account.isAdministrator ? 'administrator' : account.isReadOnly ? 'read-only' : 'login'
+  }
+
+  /** Returns the user whose permission keeps a push alive. Throws for a token's user, whom the cluster does not know. */
+  get pushOwner(): string | undefined {
+    if (this.account === undefined || !('tags' in this.account)) return this.account?.name
+    this.check('administrator')
+    return undefined
   }
 
   /** Like `check`, for a request that begins. It also applies the quotas, and throws with status 507 or 429. */
@@ -143,7 +151,7 @@ export class Caller implements Permit {
   requireRoute(right: 'write' | 'read', exchange: unknown, given: unknown): void {
     if (this.#user === undefined) return
     const [{ account, broker }, stored, route] = [this.#user, this.#text(exchange), this.#text(given ?? '')]
-    if (!broker.parameters.mayRoute(right, [account.name, namespaceOf(stored), nameOf(stored)], route))
+    if (!broker.parameters.mayRoute(right, [account, namespaceOf(stored), nameOf(stored)], route))
       throw this.#refusal(`its topic permissions do not allow the routing key ${quoted(route)}`)
   }
 

@@ -1,9 +1,11 @@
-/** Authenticates the requests to the HTTP API: by the peer's token, by a browser's session, or by a user's password. */
+/** Authenticates the requests to the HTTP API: by the peer's token, a session, a password or an access token. */
 import type { IncomingMessage } from 'node:http'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { TokenUser } from '../../broker/token-user.ts'
 import type { Broker, Clock } from '../contract.ts'
-import { Logins } from '../kit/login.ts'
+import { isToken, Logins } from '../kit/login.ts'
+import type { Provider } from '../token/provider.ts'
 import { Caller } from './caller.ts'
 import { basicCredentialsIn, isEqualInConstantTime, isLocal, tokenOf } from './guard.ts'
 import { LoginLimit } from './login-limit.ts'
@@ -24,11 +26,13 @@ export class ApiLogins {
   readonly #clock: Pick<Clock, 'now'>
   readonly #users: { broker: Broker; logins: Logins } | undefined
   readonly #limit: LoginLimit
+  /** The callers that have sent an access token. */
+  readonly #bearers = new WeakMap<IncomingMessage, Caller>()
   /** Each listener has its own sessions. */
   readonly #sessions: Record<'plain' | 'tls', Sessions>
 
   /** Without `broker`, the peer runs in another process, and users cannot log in. */
-  constructor(token: string, broker: Broker | undefined) {
+  constructor(token: string, broker: Broker | undefined, provider?: Provider) {
     this.#token = token
     this.#clock = broker?.clock ?? Date
     this.#limit = new LoginLimit(this.#clock)
@@ -36,7 +40,7 @@ export class ApiLogins {
     // Unlike the protocols, the API is never open to anybody, not even on loopback.
     this.#users = broker && {
       broker,
-      logins: new Logins({ protocol: 'api', isOnLoopback: false, passwords: undefined, broker }),
+      logins: new Logins({ protocol: 'api', isOnLoopback: false, passwords: undefined, provider, broker }),
     }
   }
 
@@ -61,9 +65,12 @@ export class ApiLogins {
   async callerOf(request: IncomingMessage, { needsView = true } = {}): Promise<Caller> {
     const credentials = basicCredentialsIn(request.headers.authorization)
     const token = tokenOf(request.headers)
-    const isUser = credentials !== undefined || this.sessionsOf(request).find(token)?.caller.account !== undefined
+    const isBearer = this.#users?.logins.hasProvider && isToken(token) && !isEqualInConstantTime(token, this.#token)
+    const isUser =
+      credentials !== undefined || isBearer || this.sessionsOf(request).find(token)?.caller.account !== undefined
     if (needsView && isUser) await this.#users?.broker.view.fresh()
     if (credentials !== undefined) return this.#logIn(request, credentials)
+    if (isBearer) return this.#logInByToken(request, token)
     const ownerOf = async () => (isEqualInConstantTime(token, this.#token) ? this.#owner : undefined)
     const caller =
       this.sessionsOf(request).find(token)?.caller ??
@@ -89,21 +96,31 @@ export class ApiLogins {
       const { accounts } = broker.users
       if (accounts.find(credentials.name) === undefined) await accounts.ready()
       // A refusal logs the name, and `curl -u TOKEN:` sends the token as the name.
-      const isToken =
+      const isSecret =
         accounts.find(credentials.name) === undefined && isEqualInConstantTime(credentials.name, this.#token)
-      const account =
-        (await logins.logIn(isToken ? { name: '', password: '' } : credentials, address)) &&
-        accounts.find(credentials.name)
+      const user = (await logins.logIn(isSecret ? { name: '', password: '' } : credentials, address))?.user
+      const account = user instanceof TokenUser ? user : user && accounts.find(user.name)
       return account && new Caller({ account, broker })
     })
     if (caller !== undefined) return caller
     throw new GrapevineError('ApiFailed', 'the user name or the password is wrong', { status: 401 })
   }
 
+  /** A signed token cannot be guessed, so it needs no limit. */
+  async #logInByToken(request: IncomingMessage, token: string): Promise<Caller> {
+    const account = (await this.#users?.logins.logInWithToken(token, addressOf(request)))?.user
+    if (this.#users === undefined || !(account instanceof TokenUser))
+      throw new GrapevineError('ApiFailed', "the access token is refused: the peer's log says why", { status: 401 })
+    const caller = new Caller({ account, broker: this.#users.broker })
+    this.#bearers.set(request, caller)
+    return caller
+  }
+
   /** Whether the login of a request that was admitted still holds. A WebSocket ends with its session. */
   stillHolds(request: IncomingMessage): boolean {
     const token = tokenOf(request.headers)
     if (basicCredentialsIn(request.headers.authorization) !== undefined) return true
+    if (this.#bearers.get(request)?.has('login')) return true
     return isEqualInConstantTime(token, this.#token) || this.sessionsOf(request).find(token) !== undefined
   }
 

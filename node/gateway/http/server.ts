@@ -10,6 +10,7 @@ import { brokerOf } from '../contract.ts'
 import { behindFront } from '../kit/http-front.ts'
 import { hasLeft, Stalls } from '../kit/stalls.ts'
 import { Served } from '../served.ts'
+import { type OidcOptions, verifiersOf } from '../token/options.ts'
 import { api } from './api/api.ts'
 import { pageRoutes } from './assets.ts'
 import { apiBrokerOf } from './broker.ts'
@@ -37,6 +38,8 @@ export interface GatewayOptions {
   remote?: { listen: string; tls: { cert: string; key: string } } | undefined
   /** The bearer token that clients must send. Default: 32 random bytes in hex. */
   token?: string
+  /** Also accepts the access tokens of this provider. The peer must run in this process. */
+  oidc?: OidcOptions | undefined
   /** Adds routes before the server listens. These routes also require the token. */
   decorate?: (app: FastifyInstance) => void | Promise<void>
   /** @internal Like `decorate`, for routes without schemas, whose compilers take long to load. */
@@ -80,7 +83,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const { peer, listen = '127.0.0.1:0', token = randomBytes(32).toString('hex'), decorate } = options
   const where = parseListen(listen, options.plain)
   const broker = apiBrokerOf(peer)
-  const local = options.remote !== undefined || 'broker' in peer ? brokerOf(peer, 'api') : undefined
+  const local = (options.remote ?? options.oidc) !== undefined || 'broker' in peer ? brokerOf(peer, 'api') : undefined
   const app = fastify({
     ...(decorate === undefined && withoutSchemas),
     logger: false,
@@ -88,7 +91,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     ...behindFront({ connectionsMax: limits.clientConnectionsMax }),
   })
 
-  const logins = new ApiLogins(token, local)
+  const logins = new ApiLogins(token, local, local && (await verifiersOf({ oidc: options.oidc }, local)).provider)
 
   // Register the WebSocket plugin before the `onRequest` hook below, which checks the token. In the opposite order, the
   // socket of a rejected upgrade request would stay open.

@@ -63,7 +63,7 @@ export class Sessions {
     const own: string[] = []
     for (const [hash, session] of all)
       if (!this.#isValid(session)) all.delete(hash)
-      else if (session.caller.account === caller.account) own.push(hash)
+      else if (session.caller.account?.name === caller.account?.name) own.push(hash)
     if (own.length >= limits.apiSessionsMax) all.delete(own[0] as string)
     const secret = randomBytes(24).toString('base64url')
     all.set(hashOf(secret), { caller, expiresAt, isLocalOnly, password: caller.account?.password })

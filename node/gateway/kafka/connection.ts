@@ -65,6 +65,11 @@ export class Connection implements Conversation {
     this.#beginNext()
   }
 
+  /** As in Kafka, an idle client renews its token only before its next request. */
+  onExpired(): boolean {
+    return true
+  }
+
   onForced(): void {
     this.#closing.abort()
   }
@@ -174,8 +179,8 @@ export class Connection implements Conversation {
       return versions
     }
     const session = gate.session ?? (await gate.admit())
-    gate.hasRefused ||= session === undefined
-    if (!session?.login.isValid()) return undefined
+    gate.hasRefused ||= session === undefined || this.#client.isExpired
+    if (gate.hasRefused || !session?.login.isValid()) return undefined
     if (this.#client.hasGivenUp && !(api === 'produce' && (request as Request<typeof api>).acks === 0)) return undefined
     if (changes.has(api) && (await this.#client.awaitsChange()) === false) return undefined
     this.#clientId = printable(call.clientId)

@@ -16,6 +16,8 @@ export interface GateParts extends Pick<Session, 'broker' | 'cluster' | 'client'
 export class Gate {
   readonly #parts: GateParts
   #mechanism: Mechanism | undefined
+  /** The login, without the ACLs. */
+  #proven: Login | undefined
   session: Session | undefined
   /** The namespace that the client uses, or will use once it is admitted. */
   namespace = defaultNamespace
@@ -49,7 +51,9 @@ export class Gate {
     const { logins, client, broker } = this.#parts
     await broker.users.accounts.ready()
     const mechanisms = mechanismNames(logins)
-    const isLate = this.session !== undefined || this.#mechanism !== undefined
+    // A client with a token logs in again before the token expires (KIP-368).
+    const mayRenew = version > 0 && this.#proven?.token !== undefined
+    const isLate = (this.session !== undefined && !mayRenew) || this.#mechanism !== undefined
     this.#mechanism = isLate
       ? undefined
       : mechanismOf(mechanism, { logins, address: client.ends.remoteHost, nonce: () => broker.randomId() })
@@ -72,18 +76,24 @@ export class Gate {
     if (step.login !== undefined) {
       this.#mechanism = undefined
       this.expectsRawSasl = false
-      await this.#enter(step.login)
+      const { logins, client } = this.#parts
+      if (this.#proven === undefined) await this.#enter(step.login)
+      else if (!logins.renew(this.#proven, step.login, client.ends.remoteHost))
+        return refuse(codes.SASL_AUTHENTICATION_FAILED, 'Cannot change principals during re-authentication')
       if (this.session === undefined)
         return refuse(
           codes.SASL_AUTHENTICATION_FAILED,
           'The user has no permissions, or its namespace has too many connections.',
         )
     }
-    return { errorMessage: null, authBytes: step.reply }
+    const leftMs =
+      step.login?.token && Math.max(1, Math.floor(step.login.token.expiresAt - this.#parts.client.clock.now()))
+    return { errorMessage: null, authBytes: step.reply, sessionLifetimeMs: leftMs ?? 0 }
   }
 
   async #enter(proven: Login | undefined): Promise<void> {
     if (proven === undefined) return
+    this.#proven = proven
     const { broker, client, logins } = this.#parts
     const user = broker.users.accounts.withAcls(proven.user, client.ends.remoteHost)
     const login = { ...proven, user }

@@ -1,4 +1,4 @@
-/** Logs a client in with the SASL mechanisms PLAIN (RFC 4616) and SCRAM (RFC 5802). */
+/** Logs a client in with the SASL mechanisms PLAIN (RFC 4616), SCRAM (RFC 5802) and OAUTHBEARER (RFC 7628). */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
 import { type ScramHash, type ScramKeys, scramHashes } from '../../broker/passwords.ts'
 import { type Login, type Logins, plainCredentialsIn } from '../kit/login.ts'
@@ -21,7 +21,7 @@ export interface SaslParts {
 
 /** SCRAM proves to the client that the server knows the password, so a port that accepts anybody cannot offer it. */
 export function mechanismNames(logins: Logins): string[] {
-  return ['PLAIN', ...(logins.isOpen ? [] : scramHashes.map(nameOf))]
+  return ['PLAIN', ...(logins.isOpen ? [] : scramHashes.map(nameOf)), ...(logins.hasProvider ? ['OAUTHBEARER'] : [])]
 }
 
 export function mechanismOf(name: string, parts: SaslParts): Mechanism | undefined {
@@ -29,9 +29,17 @@ export function mechanismOf(name: string, parts: SaslParts): Mechanism | undefin
   const hash = scramHashes.find((each) => nameOf(each) === name)
   if (hash !== undefined) return scram(hash, parts)
   return async (message) => {
-    const login = await parts.logins.logIn(plainCredentialsIn(message), parts.address)
+    const { logins, address } = parts
+    const login = await (name === 'PLAIN'
+      ? logins.logIn(plainCredentialsIn(message), address)
+      : logins.logInWithToken(bearerIn(message), address))
     return login && { login, reply: Buffer.alloc(0) }
   }
+}
+
+function bearerIn(message: Buffer): string {
+  const pairs = message.toString().split('\x01')
+  return pairs.flatMap((pair) => /^auth=Bearer +([\w.-]+)$/i.exec(pair)?.[1] ?? [])[0] ?? ''
 }
 
 function nameOf(hash: ScramHash): string {

@@ -71,7 +71,8 @@ export function topicOf({ scope }: Session, { name, topicId = noUuid }: TopicRef
 
 /** Also notices a change since the login. */
 export function isAdministrator({ broker, login }: Session): boolean {
-  const { name, acls } = login.user
+  const { name, acls, tags } = login.user
+  if (tags !== undefined) return tags.includes('administrator')
   return acls === undefined ? login.isAdministrator : broker.users.accounts.find(name)?.isAdministrator === true
 }
 

@@ -33,6 +33,8 @@ export interface Conversation extends Multiplexed {
   onBlocked?(shortage: Shortage | undefined): void
   /** Called when the client's messages begin or cease to wait for a second disk. The peer goes on reading. */
   onAlone?(isAlone: boolean): void
+  /** Called repeatedly once the token has expired. Returns true if the client still gets the chance to renew it. */
+  onExpired?(): boolean
   /** Called when this peer forces the connection to close. The conversation should send `reason` to the client. */
   onForced(reason: string): void
   onClosed(): void
@@ -256,13 +258,17 @@ export class ClientConnection implements OpenConnection {
     if (this.#login === undefined && !this.#isEnding) this.#timer.cancel()
   }
 
+  get isExpired(): boolean {
+    const token = this.#login?.token
+    return token !== undefined && this.clock.now() >= token.expiresAt
+  }
+
   /** Closes the connection if its token has expired, or its user was deleted or has lost one of its namespaces. */
   checkLogin(): void {
     if (this.#login === undefined || this.#isEnding) return
     const { user } = this.#login
     if (!this.#login.isValid()) this.force(`user '${user.name}' is deleted`)
-    else if (this.clock.now() >= (this.#login.expiresAt ?? Number.POSITIVE_INFINITY))
-      this.force('the token has expired')
+    else if (this.isExpired && !this.conversation.onExpired?.()) this.force('the token has expired')
     else if (![...this.namespaces].every((namespace) => user.mayEnter(namespace)))
       this.force(`user '${user.name}' has no permissions in this namespace`)
   }
@@ -270,7 +276,7 @@ export class ClientConnection implements OpenConnection {
   /** Call this every `limits.clientRenewMs`. */
   renew(now: number): void {
     this.#parts.broker.view.keepFresh()
-    if (this.#login?.expiresAt !== undefined) this.checkLogin()
+    if (this.#login?.token !== undefined) this.checkLogin()
     const isAlone = (this.#isAlone || this.#heldBytes >= 1) && this.#parts.broker.secondDisk.isMissing
     if (isAlone !== this.#isAlone && !this.#blocking) this.conversation.onAlone?.(isAlone)
     this.#isAlone = isAlone

@@ -1,18 +1,18 @@
 /**
- * Authenticates clients by name and password, or by the name in a client certificate. Users from `--users` take
- * precedence over the users that are stored in the cluster. If there are no users at all, a gateway that listens on
- * loopback accepts any client.
+ * Authenticates clients by name and password, by a token, or by the name in a client certificate. Users from `--users`
+ * take precedence over the users that are stored in the cluster. If there are no users at all, a gateway that listens
+ * on loopback accepts any client.
  */
-import type { KeyObject } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Account, Accounts } from '../../broker/accounts.ts'
 import type { ScramHash, ScramKeys } from '../../broker/passwords.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
+import { TokenUser } from '../../broker/token-user.ts'
 import type { Broker } from '../contract.ts'
 import { isEqualInConstantTime, isLoopbackClient } from '../http/guard.ts'
+import type { Verifiers } from '../token/options.ts'
 import type { Passwords } from '../users.ts'
-import { verifyToken } from './token.ts'
 
 export interface Login {
   readonly user: User
@@ -20,8 +20,8 @@ export interface Login {
   readonly isAdministrator: boolean
   /** Returns false once the user has been deleted. */
   isValid(): boolean
-  /** When the token of the login expires, in ms since the epoch. */
-  readonly expiresAt?: number
+  /** When the token of the login expires, in ms since the epoch. `Logins.renew` changes the time. */
+  readonly token?: { expiresAt: number }
 }
 
 export interface Credentials {
@@ -36,7 +36,12 @@ export function plainCredentialsIn(response: Uint8Array): Credentials {
   return { name, password }
 }
 
-export interface LoginsParts {
+/** Whether the text has the form of a JSON Web Token. */
+export function isToken(text: string): boolean {
+  return /^e[wy][\w-]+\.[\w-]+\.[\w-]*$/.test(text)
+}
+
+export interface LoginsParts extends Verifiers {
   /** The name of the protocol, for events. */
   protocol: string
   isOnLoopback: boolean
@@ -44,8 +49,6 @@ export interface LoginsParts {
   /** The users from `--users`, who have all permissions. */
   passwords: { readonly value: Passwords } | undefined
   noAdmin?: boolean | undefined
-  /** The key that verifies JSON Web Tokens. */
-  tokenKey?: KeyObject | undefined
   broker: Pick<Broker, 'users' | 'clock' | 'report'>
 }
 
@@ -67,9 +70,14 @@ export class Logins {
 
   /** Whether anybody may log in, as far as this peer knows now. Use `admitsAnybody` to admit a client. */
   get isOpen(): boolean {
-    const { anonymous, isOnLoopback, passwords, tokenKey } = this.#parts
+    const { anonymous, isOnLoopback, passwords, provider, verifyByKey } = this.#parts
     if (anonymous) return true
-    return isOnLoopback && passwords === undefined && tokenKey === undefined && !this.#accounts.areUsed
+    return isOnLoopback && (passwords ?? provider ?? verifyByKey) === undefined && !this.#accounts.areUsed
+  }
+
+  /** Whether the access tokens of an identity provider count as passwords. */
+  get hasProvider(): boolean {
+    return this.#parts.provider !== undefined
   }
 
   /** Like `isOpen`, but a peer that has just started first learns whether its cluster has users. */
@@ -82,29 +90,51 @@ export class Logins {
 
   /** Authenticates the client at `address`. If the login fails, reports the failure and resolves with undefined. */
   async logIn(credentials: Credentials, address: string): Promise<Login | undefined> {
-    const { name } = credentials
+    const { name, password = '' } = credentials
     if (await this.admitsAnybody()) return { user: { ...anybody, name }, isAdministrator: true, isValid: () => true }
-    const outcome = await this.#check(credentials, address)
+    const byToken = this.hasProvider && isToken(password) ? await this.#checkToken(password) : undefined
+    // A user's password can look like a token.
+    const outcome = typeof byToken === 'object' ? byToken : await this.#check(credentials, address)
     if (typeof outcome !== 'string') return outcome
-    this.reportRefusal(name, address, outcome)
+    this.reportRefusal(name, address, typeof byToken === 'string' ? byToken : outcome)
     return undefined
   }
 
-  /** Like `logIn`, for a JSON Web Token whose claim `sub` names the user, or for `NAME:PASSWORD`. */
+  /** Like `logIn`, for a JSON Web Token, or for `NAME:PASSWORD`. */
   async logInWithToken(token: string, address: string): Promise<Login | undefined> {
     const refuse = (reason: string) => void this.reportRefusal('', address, reason)
-    const { tokenKey, broker } = this.#parts
+    const { provider, verifyByKey } = this.#parts
     // A peer that has just started must first learn whether the cluster has users.
     await this.#accounts.ready()
     if (token.length > limits.tokenCharsMax) return refuse('the token is too long')
     const [, name = '', password] = /^([^:]*):(.*)$/s.exec(token) ?? []
     if (this.isOpen || password !== undefined) return this.logIn({ name, password }, address)
     if (token === '') return refuse('the client sent no credentials')
-    if (tokenKey === undefined) return refuse('the token is not NAME:PASSWORD, and the peer has no --token-key')
-    const verified = verifyToken(token, tokenKey, broker.clock.now())
+    if (provider !== undefined && (verifyByKey === undefined || provider.isNamedIn(token))) {
+      const outcome = await this.#checkToken(token)
+      return typeof outcome === 'string' ? refuse(outcome) : outcome
+    }
+    if (verifyByKey === undefined) return refuse('the token is not NAME:PASSWORD, and the peer has no --token-key')
+    const verified = await verifyByKey(token)
     if (typeof verified === 'string') return refuse(verified)
     const login = await this.logIn({ name: verified.subject, password: undefined }, address)
-    return login && { ...login, expiresAt: verified.expiresAt }
+    return login && { ...login, token: { expiresAt: verified.expiresAt } }
+  }
+
+  /**
+   * Gives a login the lifetime and the permissions of a later login on the same connection. Returns false unless both
+   * have a token of the same user.
+   */
+  renew(login: Login, later: Login | undefined, address: string): boolean {
+    if (later === undefined) return false
+    const [{ user, token }, isProvided] = [login, (each: Login) => each.user instanceof TokenUser]
+    if (!token || !later.token || later.user.name !== user.name || isProvided(later) !== isProvided(login)) {
+      this.reportRefusal(user.name, address, 'the new token is not one of the same user')
+      return false
+    }
+    token.expiresAt = later.token.expiresAt
+    if (user instanceof TokenUser && user.adopt(later.user as TokenUser)) this.#accounts.announce()
+    return true
   }
 
   /** Like `logIn`, for the `Authorization` header of an HTTP request, with the scheme `Basic` or `Bearer`. */
@@ -172,6 +202,17 @@ export class Logins {
 
   close(): void {
     this.#unwatch()
+  }
+
+  async #checkToken(token: string): Promise<Login | string> {
+    if (token.length > limits.tokenCharsMax) return 'the token is too long'
+    // The stored keys and the ACLs are in the registry.
+    await this.#accounts.ready()
+    const user = (await this.#parts.provider?.userOf(token)) ?? 'the peer has no --oidc-issuer'
+    if (typeof user === 'string') return user
+    const isValid = () => this.#accounts.find(user.name) === undefined
+    if (!isValid()) return `the cluster has a user with the name ${user.name}`
+    return { user, isAdministrator: user.isAdministrator, isValid, token: user }
   }
 
   /** Resolves with the login, or with a string that says why the login failed. */

@@ -9,6 +9,7 @@ export const schemaFields = {
   properties: [5, propertyFields, 'repeated'],
 } as const
 
+const authFields = { method: [1, 'text'], data: [2, 'bytes'] } as const
 const rangeFields = { start: [1, 'int', 'required'], end: [2, 'int', 'required'] } as const
 const keySharedFields = { mode: [1, 'int'], ranges: [3, rangeFields, 'repeated'], isUnordered: [4, 'bool'] } as const
 const consumerRequest = { consumerId: [1, 'long', 'required'], requestId: [2, 'long', 'required'] } as const
@@ -30,6 +31,7 @@ export const commands = {
       version: [4, 'int'],
       authMethod: [5, 'text'],
       principal: [7, 'text'],
+      clientFeatures: [10, { renewsToken: [1, 'bool'] }],
     },
   ],
   connected: [
@@ -122,6 +124,8 @@ export const commands = {
   ],
   ping: [18, {}],
   pong: [19, {}],
+  authChallenge: [36, { challenge: [2, authFields] }],
+  authResponse: [37, { response: [2, authFields] }],
   redeliver: [20, { consumerId: [1, 'long', 'required'], ids: [2, messageIdFields, 'repeated'], epoch: [3, 'long'] }],
   partitions: [21, { ...topicRequest, principal: [3, 'text'], mayCreate: [6, 'bool'] }],
   partitionsResponse: [

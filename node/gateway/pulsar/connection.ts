@@ -7,7 +7,7 @@ import { version } from '../../base/version.ts'
 import { WireError } from '../../base/wire/error.ts'
 import type { Long } from '../../base/wire/pulsar-fields.ts'
 import type { Conversation, ConversationStatus } from '../kit/connection.ts'
-import type { Logins } from '../kit/login.ts'
+import type { Login, Logins } from '../kit/login.ts'
 import { type ErrorCode, PulsarError } from './errors.ts'
 import { FrameReader } from './frame-reader.ts'
 import { type Command, type CommandName, encodeFrame, type Frame } from './frames.ts'
@@ -44,7 +44,9 @@ export class Connection implements Conversation {
   readonly sendsBatches = true
   readonly #parts: ConnectionParts
   readonly #reader: FrameReader
-  #open: { readonly session: Session; readonly handles: Handles } | undefined
+  #open: { readonly session: Session; readonly handles: Handles; readonly login: Login } | undefined
+  /** Set if the client can renew its token. `askedAt` is the time of an unanswered challenge. */
+  #renewal: { askedAt?: number | undefined } | undefined
   #software: string | undefined
   #isOver = false
 
@@ -78,6 +80,15 @@ export class Connection implements Conversation {
     this.#end()
   }
 
+  onExpired(): boolean {
+    const [renewal, now] = [this.#renewal, this.#parts.client.clock.now()]
+    if (renewal === undefined) return false
+    if (renewal.askedAt === undefined)
+      this.#send('authChallenge', { challenge: { method: 'token', data: Buffer.from('PulsarAuthRefresh') } })
+    renewal.askedAt ??= now
+    return now - renewal.askedAt < limits.clientRenewMs / 2
+  }
+
   renew(): void {}
 
   describe(): ConversationStatus {
@@ -104,6 +115,12 @@ export class Connection implements Conversation {
       return
     }
     const open = this.#open
+    if (name === 'authResponse' && open !== undefined && this.#renewal?.askedAt !== undefined) {
+      this.#renewToken(command as Command<typeof name>, open.login).catch((error) =>
+        this.#refuse('ServiceNotReady', Object(error).message),
+      )
+      return
+    }
     if (open === undefined || !(forHandles.has(name) || Object.hasOwn(requestHandlers, name)))
       throw new WireError(`the command ${name} is not expected now`)
     const { requestId } = command as { requestId: Long }
@@ -149,12 +166,15 @@ export class Connection implements Conversation {
       transactions,
       messageBytesMax,
       user,
-      isAdministrator: login.isAdministrator,
+      get isAdministrator() {
+        return login.user.tags?.includes('administrator') ?? login.isAdministrator
+      },
       about,
       topics: new Topics(broker, login.user),
       send: this.#send,
     }
-    this.#open = { session, handles: new Handles(session) }
+    this.#open = { session, handles: new Handles(session), login }
+    if (command.clientFeatures?.renewsToken) this.#renewal = {}
     client.served.identify(this.#software, user || undefined)
     client.open(login, { ms: limits.pulsarKeepAliveMs, send: () => this.#send('ping', {}) })
     this.#send('connected', {
@@ -163,6 +183,14 @@ export class Connection implements Conversation {
       maxMessageSize: messageBytesMax,
       features: { hasWatchers: true, hasLookupWithoutCreation: true },
     })
+  }
+
+  async #renewToken({ response }: Command<'authResponse'>, login: Login): Promise<void> {
+    const { logins, client } = this.#parts
+    const { remoteHost } = client.ends
+    const later = await logins.logInWithToken(response?.data?.toString() ?? '', remoteHost)
+    if (logins.renew(login, later, remoteHost)) this.#renewal = {}
+    else this.#refuse('AuthenticationError', 'the token has expired, and the new one is refused')
   }
 
   readonly #send: Session['send'] = (name, command, entry) => {

@@ -31,6 +31,7 @@ export const commandFields: OptionTable<Record<string, FieldOption>> = new Optio
   { ...pulsar, title: 'Optional fields of commands' },
   {
     'connect.auth_data': used('authData'),
+    'connect.feature_flags': used('clientFeatures'),
     'connect.protocol_version': used('version'),
     'producer.producer_name': used('name'),
     'producer.encrypted': used('isEncrypted'),
@@ -84,7 +85,6 @@ export const commandFields: OptionTable<Record<string, FieldOption>> = new Optio
       harmless('The peer does not need the hint.'),
       'connect.auth_method',
       'connect.auth_method_name',
-      'connect.feature_flags',
       'connect.proxy_version',
       'producer.epoch',
       'producer.txn_enabled',

@@ -129,13 +129,15 @@ async function callerOf(access: Access, broker: Broker, { headers, socket }: Inc
   if (isForeignPage(headers)) throw new AmqpError('ACCESS_REFUSED', 'requests from pages of other origins are refused')
   // If the request has no credentials, reply with status 401. Many clients send their password only after a 401.
   if (authorization === '') throw loginRefusal('PLAIN')
-  const { name = '', password = '' } = basicCredentialsIn(authorization) ?? {}
+  const { name = '', password = /^Bearer +(.*)$/i.exec(authorization)?.[1] ?? '' } =
+    basicCredentialsIn(authorization) ?? {}
   const address = socket.remoteAddress ?? ''
   const login = await access.loginLimit.attempt(address, name, () => access.logins.logIn({ name, password }, address))
   if (login === undefined) throw loginRefusal('PLAIN')
+  const isViewer = login.user.tags?.includes('read-only')
   const caller = {
     user: login.user,
-    tags: tagsOf(broker, name, login.isAdministrator),
+    tags: [...(login.user.tags ?? tagsOf(broker, name, login.isAdministrator)), ...(isViewer ? ['monitoring'] : [])],
     isReadOnly: isReadOnly(login.user),
   }
   if (hasRole(caller, 'management')) return caller

@@ -64,7 +64,8 @@ async function putVhost({ peer, broker, params: { vhost }, body, reply, caller: 
   if (!isNew) return
   reply.code(201)
   // As in RabbitMQ, the creator of a vhost gets all permissions in it.
-  if (!user.mayEnter(vhost)) await peer.users.setRights(user.name, vhost, { configure: '.*', write: '.*', read: '.*' })
+  if (user.tags === undefined && !user.mayEnter(vhost))
+    await peer.users.setRights(user.name, vhost, { configure: '.*', write: '.*', read: '.*' })
 }
 
 /** The topics and logs of other protocols stay, and the namespace with its permissions then stays too. */

@@ -80,8 +80,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     }),
     'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
     'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
-    'POST /v1/queue/push': ({ body, request }) =>
-      queueOf(body).push(body.url, body.push, request.apiCaller.account?.name),
+    'POST /v1/queue/push': ({ body, request }) => queueOf(body).push(body.url, body.push, request.apiCaller.pushOwner),
     'GET /v1/queue/push': async ({ query, request }) => {
       const push = await broker.pushes.status(parseTopic(query.queue))
       return {

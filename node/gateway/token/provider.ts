@@ -1,0 +1,86 @@
+/** Turns the access tokens of an OpenID Connect provider into users. See docs/operate/tokens.md. */
+import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from 'jose'
+import { limits } from '../../base/limits.ts'
+import { TokenUser, tokenUserPrefix } from '../../broker/token-user.ts'
+import { claimsOr, issuerIn } from './claims.ts'
+import { KeySet, type KeySetParts } from './key-set.ts'
+import type { OidcOptions } from './options.ts'
+
+/** A shared secret is no choice, because the provider's keys are public. */
+const algorithms = ['RS', 'PS', 'ES'].flatMap((family) => [256, 384, 512].map((bits) => family + bits))
+algorithms.push('EdDSA', 'Ed25519')
+
+export class Provider {
+  readonly #options: OidcOptions
+  readonly #clock: KeySetParts['clock']
+  readonly #keys: KeySet
+
+  /** Begins to fetch the keys, so that a wrong issuer is reported before the first login. */
+  constructor(options: OidcOptions, parts: KeySetParts) {
+    this.#options = options
+    this.#clock = parts.clock
+    this.#keys = KeySet.of(options.issuer, parts)
+    parts.clock.tasks.run('fetch the keys', this.#keys.current())
+  }
+
+  /** Whether the token names this provider. */
+  isNamedIn(token: string): boolean {
+    return issuerIn(token) === this.#options.issuer
+  }
+
+  /** Resolves with the token's user, or with a text that says why the token is refused. */
+  async userOf(token: string): Promise<TokenUser | string> {
+    if (!this.isNamedIn(token)) return 'the token has another issuer'
+    const claims = await claimsOr(() => this.#verify(token))
+    if (typeof claims === 'string') return claims
+    const { sub: subject = claims.client_id, exp = 0 } = claims
+    const charsMax = limits.userNameCharsMax - tokenUserPrefix.length
+    if (typeof subject !== 'string' || !/^\P{C}+$/u.test(subject) || subject.length > charsMax)
+      return `the token needs a claim \`sub\` of at most ${charsMax} printable characters`
+    const user = new TokenUser({ subject, expiresAt: exp * 1_000, scopes: this.#scopesIn(claims), claims }, this.#clock)
+    return user.isRemoved ? 'the token has expired' : user
+  }
+
+  async #verify(token: string): Promise<{ payload: JWTPayload }> {
+    const { issuer, audience } = this.#options
+    const attempt = async () => {
+      const keys = await this.#keys.current()
+      if (keys === undefined) throw new Error('the keys of the provider are unknown')
+      const times = { currentDate: new Date(this.#clock.now()), clockTolerance: limits.tokenEarlyMs / 1_000 }
+      return verifyWithAny(token, keys, { issuer, audience, algorithms, requiredClaims: ['exp'], ...times })
+    }
+    return attempt().catch(async (error) => {
+      // A new key can have the id of the old one, or none.
+      if (!(error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWSSignatureVerificationFailed))
+        throw error
+      await this.#keys.refresh()
+      return attempt()
+    })
+  }
+
+  #scopesIn(claims: JWTPayload): string[] {
+    const { audience, scopePrefix = `${audience}.`, scopeClaims = [] } = this.#options
+    const valueAt = (path: string) =>
+      claims[path] ?? path.split('.').reduce<unknown>((within, name) => Object(within)[name], claims)
+    return ['scope', 'scp', ...scopeClaims]
+      .flatMap(valueAt)
+      .flatMap((value) => (typeof value === 'string' ? value.split(' ') : []))
+      .flatMap((scope) => (scope.startsWith(scopePrefix) ? scope.slice(scopePrefix.length) : []))
+  }
+}
+
+/** A token without a key id can match several keys. */
+async function verifyWithAny(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOptions) {
+  try {
+    return await jwtVerify(token, keys, options)
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error
+    for await (const key of error)
+      try {
+        return await jwtVerify(token, key, options)
+      } catch (refusal) {
+        if (!(refusal instanceof errors.JWSSignatureVerificationFailed)) throw refusal
+      }
+    throw new errors.JWSSignatureVerificationFailed()
+  }
+}
