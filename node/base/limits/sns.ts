@@ -4,6 +4,8 @@ import { KiB, second } from './units.ts'
 export const snsLimits = {
   /** A message with its attributes, and all messages of a batch together, as at Amazon. */
   snsMessageBytesMax: 256 * KiB,
+  /** The subscriptions of a topic whose `MaximumMessageSize` is above that default, as at Amazon. More are refused. */
+  snsLargeSubscriptionsMax: 100,
   /** The messages in a batch, as at Amazon. */
   snsBatchEntriesMax: 10,
   /** The subscriptions of a topic. A publisher waits for all of their queues. Guess. */

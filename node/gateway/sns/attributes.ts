@@ -1,5 +1,6 @@
 /** Checks the attributes of topics and subscriptions, and adds the defaults that Amazon reports. */
 import { z } from 'zod'
+import { limits } from '../../base/limits.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import type { Broker } from '../contract.ts'
 import type { OptionTable } from '../kit/option-table.ts'
@@ -20,10 +21,15 @@ export const topicDefaults: Texts = {
   FifoTopic: 'false',
   ContentBasedDeduplication: 'false',
   FifoThroughputScope: 'Topic',
+  MaximumMessageSize: String(limits.snsMessageBytesMax),
   SignatureVersion: '1',
   TracingConfig: 'PassThrough',
 }
 export const subscriptionDefaults: Texts = { RawMessageDelivery: 'false', FilterPolicyScope: 'MessageAttributes' }
+
+export function messageBytesMaxOf({ MaximumMessageSize }: Texts): number {
+  return Number(MaximumMessageSize ?? limits.snsMessageBytesMax)
+}
 
 /** Returns the attributes in the form in which they are stored. An empty value removes an attribute. */
 function checked(table: OptionTable, given: Texts, unmet: Broker['unmet']): Texts {

@@ -31,7 +31,7 @@ export async function fanOut(
   const work = async () => {
     for (const subscription of pending) {
       const fail = (notification: Notification, error: unknown) => {
-        // As at Amazon, the subscription of a deleted queue stays, and its messages are dropped.
+        // As at Amazon, the subscription of a missing queue stays, and its messages are dropped.
         if (isNoQueue(error) && isQueueGone(call, subscription)) return
         const { code, message } = isNoQueue(error) ? unknownQueue : snsErrorOf(error)
         const sentence = `Queue ${nameOf(subscription.queue)} did not confirm the message, but other queues may have it: ${message}`
@@ -45,7 +45,8 @@ export async function fanOut(
 }
 
 /** The registry forgets old deletions, so only the unknown queue of a new subscription can still be on its way. */
-function isQueueGone({ broker }: Call, { queue, bindings }: Subscription): boolean {
+function isQueueGone({ broker }: Call, { queue, bindings, label }: Subscription): boolean {
+  if (label.isEarly) return true
   const newSince = broker.clock.now() - queueAwaitedMs
   return broker.queueRegistry.deletedAt(queue) > 0 || bindings.every(({ time }) => time < newSince)
 }

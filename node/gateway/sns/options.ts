@@ -27,6 +27,7 @@ export const topicAttributes = new OptionTable(
     FifoThroughputScope: honoured(z.enum(['Topic', 'MessageGroup']), 'It sets the scope of deduplication ids.'),
     DisplayName: harmless('It only appears in email and SMS.', z.string().max(100)),
     DeliveryPolicy: honoured(jsonUpTo(2_048)),
+    MaximumMessageSize: honoured(z.string().refine((text) => /^\d+$/.test(text) && +text >= 1_024 && +text <= 2 ** 20)),
     TracingConfig: harmless('The trace header is always passed on.', z.enum(['PassThrough', 'Active'])),
     ...feedbackOf(
       ['SQS', 'HTTP', 'Lambda', 'Firehose', 'Application'],

@@ -8,6 +8,7 @@ import { randomUUID } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
 import type { Tree } from '../sqs/query.ts'
 import { nextSequence } from '../sqs/send.ts'
+import { messageBytesMaxOf } from './attributes.ts'
 import type { Call, PublishedIds } from './call.ts'
 import { invalid, SnsError } from './error.ts'
 import { fanOut } from './fan-out.ts'
@@ -28,8 +29,9 @@ export async function publish(call: Call): Promise<object> {
     throw invalid('TargetArn Reason: No endpoint found for the target arn specified')
   const topic = topicIn(call, input.TopicArn === undefined && input.TargetArn !== undefined ? 'TargetArn' : 'TopicArn')
   topic.require('write')
-  const message = messageIn(input, (await topic.get()).attributes)
-  if (message.bytes > limits.snsMessageBytesMax) throw invalid('Message too long')
+  const { attributes } = await topic.get()
+  const message = messageIn(input, attributes)
+  if (message.bytes > messageBytesMaxOf(attributes)) throw invalid('Message too long')
   const [outcome] = await publishAll(call, topic, [message])
   if (outcome instanceof SnsError) throw outcome
   return outcome as PublishedIds
@@ -44,7 +46,7 @@ export async function publishBatch(call: Call): Promise<object> {
   const messages = entries.map((entry, at) =>
     messageIn(entry, attributes, `publishBatchRequestEntries.${at + 1}.member.`),
   )
-  if (messages.reduce((sum, { bytes }) => sum + bytes, 0) > limits.snsMessageBytesMax)
+  if (messages.reduce((sum, { bytes }) => sum + bytes, 0) > messageBytesMaxOf(attributes))
     throw new SnsError('BatchRequestTooLong', 'The length of all the messages put together is more than the limit.')
   const [Successful, Failed]: [object[], object[]] = [[], []]
   for (const [at, outcome] of (await publishAll(call, topic, messages)).entries()) {

@@ -8,12 +8,14 @@
  * - `http-actions.ts` and `http-queue.ts` store an HTTP subscription as a queue with a push, and `signer.ts` signs.
  */
 import type { Broker } from '../contract.ts'
+import { accountOf, namespaceFor } from '../sqs/name.ts'
 import { parametersIn } from '../sqs/query.ts'
 import type { Queues } from '../sqs/queues.ts'
 import { RecentAnswers } from '../sqs/recent.ts'
 import type { Action, Call } from './call.ts'
 import { SnsError, snsErrorOf } from './error.ts'
 import { confirmSubscription } from './http-actions.ts'
+import { addPermission, removePermission } from './permission.ts'
 import { publish, publishBatch } from './publish.ts'
 import { Signer } from './signer.ts'
 import {
@@ -30,9 +32,11 @@ import { answerOf, errorAnswerOf, neededText } from './wire.ts'
 
 export const actions: ReadonlyMap<string, Action> = new Map(
   Object.entries({
+    AddPermission: addPermission,
     ConfirmSubscription: confirmSubscription,
     CreateTopic: createTopic,
     DeleteTopic: deleteTopic,
+    GetCallerIdentity: getCallerIdentity,
     GetSubscriptionAttributes: getSubscriptionAttributes,
     GetTopicAttributes: getTopicAttributes,
     ListSubscriptions: listSubscriptions,
@@ -41,6 +45,7 @@ export const actions: ReadonlyMap<string, Action> = new Map(
     ListTopics: listTopics,
     Publish: publish,
     PublishBatch: publishBatch,
+    RemovePermission: removePermission,
     SetSubscriptionAttributes: setSubscriptionAttributes,
     SetTopicAttributes: setTopicAttributes,
     Subscribe: subscribe,
@@ -98,7 +103,17 @@ export class SnsService {
   }
 }
 
+/** This action belongs to STS. Tools such as Terraform ask for their account before anything else. */
+async function getCallerIdentity({ user }: Call): Promise<object> {
+  const Account = accountOf(namespaceFor(user))
+  return {
+    UserId: user.name || Account,
+    Account,
+    Arn: `arn:aws:iam::${Account}:${user.name ? `user/${user.name}` : 'root'}`,
+  }
+}
+
 function unsupported(action: string): SnsError {
-  const sentence = `Grapevine does not support the SNS action ${action.slice(0, 100)}. It serves topics, their tags, and subscriptions of SQS queues and HTTP endpoints.`
+  const sentence = `Grapevine does not support the action ${action.slice(0, 100)}. It serves SNS's topics, their tags, subscriptions of SQS queues and HTTP endpoints, and STS's GetCallerIdentity.`
   return new SnsError('InvalidAction', sentence)
 }

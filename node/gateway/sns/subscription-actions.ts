@@ -14,6 +14,7 @@ import { pageOf } from './page.ts'
 import {
   addSubscription,
   changeSubscription,
+  checkLarge,
   checkRoom,
   idOf,
   isHttp,
@@ -32,20 +33,23 @@ export async function subscribe(call: Call): Promise<object> {
   const { input, user, broker } = call
   const topic = topicIn(call)
   topic.require('read')
-  await topic.get()
+  const stored = await topic.get()
   const protocol = textIn(input, 'Protocol')
+  if (protocol === 'http' || protocol === 'https') checkLarge(stored.attributes, [protocol])
   if (protocol === 'http' || protocol === 'https') return subscribeHttp(call, topic, protocol)
   const endpoint = textIn(input, 'Endpoint') ?? ''
   const queue = queueInArn(user, endpoint) as TopicName
   const given = attributesIn(input)
   const attributes = inAttributes(() => checkedForSubscription(given, { known: {}, queue }, broker.unmet))
   checkProtocol(neededText(input, 'Protocol'))
-  await checkQueue(call, topic, queue)
+  checkQueue(call, topic, queue)
+  const isEarly = (await call.queues.get(queue).catch(expecting(isNoQueue))) === undefined || undefined
   const all = await subscriptionsOf(topic)
   const known = all.find((each) => each.queue === queue)
   if (known === undefined) {
     checkRoom(all, attributes)
-    await addSubscription(topic, { queue, endpoint, user: user.name, attributes })
+    checkLarge(stored.attributes, [...all.map(protocolOf), 'sqs'])
+    await addSubscription(topic, { queue, endpoint, user: user.name, attributes, isEarly })
   } else if (!agrees(attributes, { ...subscriptionDefaults, ...known.attributes }))
     throw invalid('Attributes Reason: Subscription already exists with different attributes')
   else if (known.bindings.length === 1 && !known.label.lasting)
@@ -61,7 +65,7 @@ function checkProtocol(protocol: string): void {
   )
 }
 
-async function checkQueue({ user, queues }: Call, topic: Topic, queue: string): Promise<void> {
+function checkQueue({ user }: Call, topic: Topic, queue: string): void {
   if (queue === '' || nameOf(queue).startsWith(httpQueuePrefix)) throw invalid('SQS endpoint ARN')
   if (namespaceOf(queue) !== topic.namespace)
     throw invalid('Endpoint Reason: The queue and the topic must be in the same account')
@@ -69,8 +73,6 @@ async function checkQueue({ user, queues }: Call, topic: Topic, queue: string): 
     throw new SnsError('AuthorizationError', `User: ${user.name} needs the permission write on queue ${nameOf(queue)}.`)
   if (isFifoName(queue) && !topic.isFifo)
     throw invalid('Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics')
-  if ((await queues.get(queue).catch(expecting(isNoQueue))) === undefined)
-    throw invalid('Endpoint Reason: The queue does not exist. Create it first.')
 }
 
 export async function unsubscribe(call: Call): Promise<object> {

@@ -13,14 +13,16 @@ import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import type { Binding } from '../../broker/exchanges.ts'
-import { withoutEmpty } from './attributes.ts'
-import { SnsError } from './error.ts'
+import { messageBytesMaxOf, withoutEmpty } from './attributes.ts'
+import { invalid, SnsError } from './error.ts'
 import type { Topic } from './topic.ts'
 import type { Texts } from './wire.ts'
 
 const storedLabel = z.object({
   /** Missing in the subscriptions of 0.3.0, which end with their queue. */
   lasting: z.literal(true).optional(),
+  /** Set if the queue did not exist at the time of subscribing. */
+  isEarly: z.literal(true).optional(),
   'sns-endpoint': z.string(),
   user: z.string(),
   attributes: z.record(z.string(), z.object({ value: z.string(), changedMs: z.number() })),
@@ -106,11 +108,25 @@ export function checkRoom(others: readonly Subscription[], { FilterPolicy }: Tex
     throw new SnsError('FilterPolicyLimitExceeded', `A topic takes at most ${snsFilterPoliciesMax} filter policies.`)
 }
 
+/** Throws if a topic with these attributes takes messages that are too large for its subscriptions. */
+export function checkLarge(attributes: Texts, protocols: readonly string[]): void {
+  const { snsMessageBytesMax, snsLargeSubscriptionsMax: most } = limits
+  if (messageBytesMaxOf(attributes) <= snsMessageBytesMax) return
+  if (protocols.length > most || protocols.some((protocol) => protocol !== 'sqs'))
+    throw invalid(`MaximumMessageSize Reason: Above 256 KiB, a topic takes only ${most} subscriptions, and only of SQS`)
+}
+
 export function addSubscription(
   topic: Topic,
-  { queue, endpoint, user, attributes }: { queue: TopicName; endpoint: string; user: string; attributes: Texts },
+  {
+    queue,
+    endpoint,
+    user,
+    attributes,
+    isEarly,
+  }: Pick<Subscription, 'queue' | 'attributes'> & Pick<Label, 'user' | 'isEarly'> & { endpoint: string },
 ): Promise<void> {
-  const label = { 'sns-endpoint': endpoint, user, attributes: settingsOf(withoutEmpty(attributes), 0) }
+  const label = { 'sns-endpoint': endpoint, user, isEarly, attributes: settingsOf(withoutEmpty(attributes), 0) }
   return bind(topic, { id: idOf(topic, queue), queue }, label)
 }
 

@@ -7,7 +7,7 @@ import { inAttributes, invalid } from './error.ts'
 import { deleteQueueOf, httpSubscriptionsOf } from './http-actions.ts'
 import { applyToQueue } from './http-queue.ts'
 import { pageOf } from './page.ts'
-import { stateOf, subscriptionsOf } from './subscription.ts'
+import { checkLarge, protocolOf, stateOf, subscriptionsOf } from './subscription.ts'
 import { tagsIn } from './tags.ts'
 import { isTopicName, ownTopics, Topic, topicIn } from './topic.ts'
 import { attributesIn, neededText, textIn } from './wire.ts'
@@ -69,6 +69,7 @@ export async function setTopicAttributes(call: Call): Promise<object> {
   if (name === 'FifoTopic') throw invalid('AttributeName')
   const given = { [name]: textIn(call.input, 'AttributeValue') ?? '' }
   const changes = checkedForTopic(given, topic.isFifo, call.broker.unmet)
+  if (name === 'MaximumMessageSize') checkLarge(changes, (await subscriptionsOf(topic)).map(protocolOf))
   const affected = name === 'DeliveryPolicy' ? await httpSubscriptionsOf(topic) : []
   if (affected.length > 0) checkUnmet(effectivePolicyOf(changes.DeliveryPolicy, undefined), call.broker.unmet)
   await topic.change('attributes', (known) => withoutEmpty({ ...known, ...changes }))

@@ -46,7 +46,7 @@ export function attributesIn(input: Tree): Texts {
 }
 
 export function answerOf(action: string, result: object, requestId: string): string {
-  const hasResult = action !== 'Unsubscribe'
+  const hasResult = action !== 'Unsubscribe' && !action.endsWith('Permission')
   const content = { ...(hasResult && { [`${action}Result`]: result }), ResponseMetadata: { RequestId: requestId } }
   return `<?xml version="1.0"?><${action}Response ${xmlns}>${xmlOf(content)}</${action}Response>`
 }

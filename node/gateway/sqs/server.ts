@@ -189,11 +189,13 @@ function hasToken({ method, url = '/', headers }: IncomingMessage): boolean {
   return isLink && method === 'GET' && headers['x-amz-target'] === undefined
 }
 
-/** SNS has its own version of the Query protocol. Only the URLs in its messages name no version. */
+/** SNS and STS have their own versions of the Query protocol. Only the URLs in its messages name no version. */
 function isForSns({ url = '/' }: IncomingMessage, body: Buffer): boolean {
-  const version = 'Version=2010-03-31'
   if (/^\/\?Action=(Unsubscribe|ConfirmSubscription)&/.test(url)) return true
-  return (body.includes(version) || url.includes(version)) && `&${splitUrl(url)[1]}&${body}&`.includes(`&${version}&`)
+  return ['Version=2010-03-31', 'Version=2011-06-15'].some(
+    (version) =>
+      (body.includes(version) || url.includes(version)) && `&${splitUrl(url)[1]}&${body}&`.includes(`&${version}&`),
+  )
 }
 
 async function answerSns(core: Core, request: IncomingMessage, { body, user, requestId }: Admitted) {

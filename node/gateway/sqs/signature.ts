@@ -130,7 +130,8 @@ function claimIn(request: Signed): Claim & Pick<Fields, 'signature' | 'validMs'>
   const names = headers.split(';')
   const unsigned = alwaysSigned.find((name) => request.headersDistinct[name] !== undefined && !names.includes(name))
   if (unsigned !== undefined) throw incomplete(`'${unsigned}' must be a 'SignedHeader' in the AWS Authorization.`)
-  if (service !== 'sqs' && service !== 'sns') throw mismatch("Credential should be scoped to correct service: 'sqs'.")
+  if (!['sqs', 'sns', 'sts'].includes(service as string))
+    throw mismatch("Credential should be scoped to correct service: 'sqs'.")
   if (!time.startsWith(`${date}T`)) throw mismatch(`The date in Credential is not that of X-Amz-Date, ${time}.`)
   return { user, scope, time, headers, signature, validMs }
 }

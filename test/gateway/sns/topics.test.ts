@@ -47,7 +47,6 @@ test('what Grapevine does not do is refused with an error of SNS', async ({ use 
       () => sns.subscribe({ TopicArn, Protocol: 'http', Endpoint: 'http://127.0.0.1/' }),
       /^InvalidParameter.*allow-push/,
     ],
-    [() => sns.subscribe({ TopicArn, Protocol: 'sqs', Endpoint: queueArnOf('none') }), /does not exist/],
     [() => at.subscribe(TopicArn, 'jobs.fifo'), /standard SNS topics/],
     [() => at.subscribe(TopicArn, 'jobs', { FilterPolicy: '{' }), /failed to parse/],
     [() => at.subscribe(TopicArn, 'jobs', { ReplayPolicy: '{"a":1}' }), /keep no messages/],
