@@ -302,6 +302,10 @@ export class BrokerPartition {
     return this.#logs.backlogs.sizes(this.#topic)
   }
 
+  bytesFrom(offset: number): Promise<number> {
+    return this.#logs.backlogs.bytesFrom(this.#topic, offset)
+  }
+
   findByTime(time: number | 'latest'): ReturnType<Blocks['findByTime']> {
     return this.#logs.blocks.findByTime(this.#topic, time, limits.confirmTimeoutMs)
   }

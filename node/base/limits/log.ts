@@ -70,6 +70,8 @@ export const logLimits = {
   logPendingAcksBytesMax: 32 * KiB,
   /** How long a leader keeps a shared group without consumers in memory. After a seek, a reader has this long. */
   logSharedIdleMs: 10 * second,
+  /** How often a leader looks for subscriptions that have expired. */
+  logUnusedLookMs: 10 * second,
   /** The maximum number of producers that can register with one partition. Further producers are refused. */
   logWritersMax: 10_000,
   /** The length of the name of a Pulsar subscription or consumer. A longer name is refused. */

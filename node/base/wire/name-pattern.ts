@@ -106,3 +106,15 @@ function beginnings(start: State, name: string, known: Map<State, Uint8Array>, w
   known.set(start, found)
   return found
 }
+
+/** Splits a regular expression at each `|` that is outside parentheses and brackets. */
+export function alternativesIn(pattern: string): string[] {
+  const alternatives = ['']
+  let depth = 0
+  for (const [token] of pattern.matchAll(/\\.|\[(?:\\.|[^\]])*\]|./gs)) {
+    depth += token === '(' ? 1 : token === ')' ? -1 : 0
+    if (token === '|' && depth === 0) alternatives.push('')
+    else alternatives[alternatives.length - 1] += token
+  }
+  return pattern === '' ? [] : alternatives
+}

@@ -58,6 +58,8 @@ export const storedSettings = z.looseObject({
   ...backlogRules.shape,
   /** If set, the log takes each setting that it lacks from its namespace, or else from this object. */
   inherits: backlogRules.optional(),
+  /** A shared group without consumers is deleted after this time. */
+  groupsUnusedMs: z.number().positive().optional(),
   /** For a terminated log: the end offset of each partition. */
   terminatedAt: z.array(z.number()).optional(),
   /** For a group's control topic that is named by a hash: the group's topic. */

@@ -2,6 +2,7 @@
  * Presents the permissions of users as ACLs, so that Kafka's tools can list and revoke them. Earlier releases stored
  * each ACL as one alternative in a permission's regular expression: `^orders$` for a name, or `^orders` for a prefix.
  */
+import { alternativesIn } from '../../base/wire/name-pattern.ts'
 import type { Acl, AclOperation, AclResource } from '../../broker/acls.ts'
 import type { Right } from '../../broker/permissions.ts'
 import type { Session } from './session.ts'
@@ -68,18 +69,6 @@ async function replace({ broker }: Session, grant: Grant, added: readonly string
   const patterns = { configure, write, read }
   const others = alternativesIn(patterns[right]).filter((each) => each !== alternative)
   await broker.users.setRights(user, namespace, { ...patterns, [right]: [...new Set([...others, ...added])].join('|') })
-}
-
-/** Splits a regular expression at each `|` that is outside parentheses and brackets. */
-function alternativesIn(pattern: string): string[] {
-  const alternatives = ['']
-  let depth = 0
-  for (const [token] of pattern.matchAll(/\\.|\[(?:\\.|[^\]])*\]|./gs)) {
-    depth += token === '(' ? 1 : token === ')' ? -1 : 0
-    if (token === '|' && depth === 0) alternatives.push('')
-    else alternatives[alternatives.length - 1] += token
-  }
-  return pattern === '' ? [] : alternatives
 }
 
 /** Returns the ACLs that an alternative stands for. An alternative that no ACL can express has none. */

@@ -3,6 +3,12 @@ import { version } from '../../base/version.ts'
 import { type BinaryResponse, type Call, type Routes, refuse, requireAdministrator, textOf } from './call.ts'
 import { cluster } from './options.ts'
 
+/** For the lists of things that do not exist here. */
+const forAdministrator = (empty: object) => (call: Call) => {
+  requireAdministrator(call)
+  return empty
+}
+
 export const clusterRoutes: Routes = {
   'GET clusters': () => [cluster],
   'GET clusters/*': (call) => {
@@ -15,6 +21,30 @@ export const clusterRoutes: Routes = {
   },
   'GET brokers/ready': readiness,
   'GET brokers/version': () => textOf(`Grapevine ${version}`),
+  'GET brokers/leaderBroker': async (call) => {
+    requireAdministrator(call)
+    // No peer leads the others, and each can answer for the cluster.
+    const { id, name } = await call.peer.status()
+    return { brokerId: name || id, serviceUrl: endpointOf(call, 'pulsar-admin') }
+  },
+  'GET brokers/configuration/runtime': (call) => {
+    requireAdministrator(call)
+    return {
+      clusterName: cluster,
+      authenticationEnabled: String(!call.isOpen),
+      authorizationEnabled: String(!call.isOpen),
+    }
+  },
+  'GET brokers/configuration': forAdministrator([]),
+  'GET brokers/internal-configuration': (call) => {
+    requireAdministrator(call)
+    refuse(501, 'There is no metadata store, and no BookKeeper')
+  },
+  'GET brokers/configuration/values': forAdministrator({}),
+  'GET clusters/*/peers': forAdministrator([]),
+  'GET clusters/*/failureDomains': forAdministrator({}),
+  'GET clusters/*/namespaceIsolationPolicies': forAdministrator({}),
+  'GET resourcegroups': forAdministrator([]),
   'GET brokers': brokers,
   'GET brokers/*': (call) => {
     requireCluster(call)

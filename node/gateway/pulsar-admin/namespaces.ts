@@ -4,9 +4,10 @@ import { isReadOnly } from '../../broker/accounts.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { administeredNamespace, type Call, namespaceIn, type Routes, refuse } from './call.ts'
 import { cluster, type PolicyName, policies, queryParameters } from './options.ts'
+import { permissionRoutes } from './permissions.ts'
 import { checkPolicy, namespacePolicyOf, policyRoutes, policyRows } from './policies.ts'
 import { schemaRoutes } from './schemas.ts'
-import { tenantIn, tenantRoutes } from './tenants.ts'
+import { tenantIn } from './tenants.ts'
 
 type Step = {
   readonly route: string
@@ -15,7 +16,7 @@ type Step = {
   readonly options?: Call['options']
 }
 
-const routes: Routes = { ...policyRoutes, ...schemaRoutes, ...tenantRoutes }
+const routes: Routes = { ...policyRoutes, ...schemaRoutes, ...permissionRoutes }
 const object = z.record(z.string(), z.unknown())
 const grants = z.looseObject({
   namespace_auth: z.record(z.string(), z.array(z.enum(['produce', 'consume']))).nullish(),
@@ -28,7 +29,7 @@ export const namespaceRoutes: Routes = {
     for (const [name, { field }] of policyRows) {
       if (name === 'permissions' && isReadOnly(call.login.user)) continue
       const elsewhere = () =>
-        (schemaRoutes[`GET namespaces/*/*/${name}`] ?? tenantRoutes[`GET namespaces/*/*/${name}`])?.(call)
+        (schemaRoutes[`GET namespaces/*/*/${name}`] ?? permissionRoutes[`GET namespaces/*/*/${name}`])?.(call)
       const value = namespacePolicyOf(name, scope.logs.defaults) ?? (await elsewhere())
       if (field === undefined || value === undefined) continue
       fields[field] =

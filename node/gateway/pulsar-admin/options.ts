@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { harmless, honoured, type Option, OptionTable, refused } from '../kit/option-table.ts'
 import { alike, pulsar } from '../pulsar/options.ts'
+import { dispatchRate } from '../pulsar/policies.ts'
 
 export const cluster = 'standalone'
 
@@ -58,10 +59,18 @@ const noRates = refused(
   'Use the rate quota of a namespace or a tenant.',
   hasOnly((field, value) => !field.includes('hrottlingRate') || Number(value) <= 0),
 )
+const rate = honoured(
+  dispatchRate.refine(
+    (each) =>
+      !each.relativeToPublishRate || Math.max(each.dispatchThrottlingRateInMsg, each.dispatchThrottlingRateInByte) <= 0,
+    { error: 'A rate cannot be relative to the publish rate' },
+  ),
+  'For each partition.',
+)
 const isOneCluster = (value: unknown) => Array.isArray(value) && value.every((each) => each === cluster)
 const oneCluster = refused('There is one cluster.', isOneCluster)
 const noOffload = refused('There is no tiered storage.', (value) => value === -1)
-const keptIdle = 'Idle topics and subscriptions are not deleted.'
+const keptIdle = 'Idle topics are not deleted.'
 const noFeature = refused('Grapevine lacks the feature.')
 const tuning = harmless('It tunes how Pulsar stores and places topics.')
 
@@ -106,7 +115,7 @@ export const policies = new OptionTable(
       field: 'properties',
       method: 'PUT',
     }),
-    permissions: at(honoured(z.unknown(), 'Only for namespaces.'), { field: 'auth_policies' }),
+    permissions: at(honoured(z.unknown()), { field: 'auth_policies' }),
     schemaCompatibilityStrategy: at(ofSchemas, { field: 'schema_compatibility_strategy', method: 'PUT' }),
     schemaAutoUpdateCompatibilityStrategy: at(ofSchemas, {
       field: 'schema_auto_update_compatibility_strategy',
@@ -125,8 +134,8 @@ export const policies = new OptionTable(
       field: 'replicatorDispatchRate',
     }),
     publishRate: at(noRates, { topic: 'publishRate', field: 'publishMaxMessageRate' }),
-    dispatchRate: at(noRates, { topic: 'dispatchRate', field: 'topicDispatchRate' }),
-    subscriptionDispatchRate: at(noRates, { topic: 'subscriptionDispatchRate', field: 'subscriptionDispatchRate' }),
+    dispatchRate: at(rate, { topic: 'dispatchRate', field: 'topicDispatchRate' }),
+    subscriptionDispatchRate: at(rate, { topic: 'subscriptionDispatchRate', field: 'subscriptionDispatchRate' }),
     clusterDispatchRate: at(noRates, { field: 'clusterDispatchRate' }),
     subscribeRate: at(noRates, { topic: 'subscribeRate', field: 'clusterSubscribeRate' }),
     resourcegroup: at(noRates, { field: 'resource_group_name' }),
@@ -154,10 +163,7 @@ export const policies = new OptionTable(
         field: 'inactive_topic_policies',
       },
     ),
-    subscriptionExpirationTime: at(
-      refused(keptIdle, (value) => value === 0),
-      { field: 'subscription_expiration_time_minutes' },
-    ),
+    subscriptionExpirationTime: at(count, { field: 'subscription_expiration_time_minutes' }),
     delayedDelivery: at(
       refused(
         'Delayed delivery is always on, and has no limit.',

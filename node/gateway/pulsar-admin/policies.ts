@@ -113,6 +113,12 @@ async function propertyIn(call: Call): Promise<unknown> {
 
 export const policyRoutes: Routes = {
   ...generated,
+  'DELETE namespaces/*/*/removeOffloadPolicies': (call) => generated['DELETE namespaces/*/*/offloadPolicies']?.(call),
+  // pulsar-admin fails on an empty answer to these two.
+  'GET persistent/*/*/*/shadowTopics': async (call) =>
+    (await generated['GET persistent/*/*/*/shadowTopics']?.(call)) ?? [],
+  'GET namespaces/*/*/dispatcherPauseOnAckStatePersistent': async (call) =>
+    (await generated['GET namespaces/*/*/dispatcherPauseOnAckStatePersistent']?.(call)) ?? false,
   'GET namespaces/*/*/property/*': async (call) => textOf(await propertyIn(call)),
   'PUT namespaces/*/*/property/*/*': (call) =>
     generated['PUT namespaces/*/*/properties']?.({ ...call, body: { [call.names[2] as string]: call.names[3] } }),

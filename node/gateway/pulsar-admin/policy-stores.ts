@@ -55,6 +55,12 @@ export const stores: { readonly [Name in PolicyName]?: Store<PolicyValue<Name>> 
   subscriptionTypesEnabled: plain('subscriptionTypes', []),
   subscriptionAuthMode: plain('subscriptionAuthMode', 'None'),
   encryptionRequired: plain('requiresEncryption', false),
+  dispatchRate: plain('dispatchRate'),
+  subscriptionDispatchRate: plain('subscriptionDispatchRate'),
+  subscriptionExpirationTime: {
+    get: ({ groupsUnusedMs }) => groupsUnusedMs && groupsUnusedMs / minute,
+    set: (settings, minutes) => ({ ...settings, groupsUnusedMs: minutes ? minutes * minute : undefined }),
+  },
   retention: {
     get: ({ acknowledged: kept }) =>
       kept && {

@@ -90,10 +90,9 @@ function onSubject(handle: (schemas: ScopeSchemas, subject: string, call: Call) 
 export const schemaRoutes: Routes = {
   ...policyRoutes('namespaces/*/*', ofNamespace, 'UNDEFINED'),
   ...policyRoutes('persistent/*/*/*', ofTopic, undefined),
-  'GET namespaces/*/*/schemaAutoUpdateCompatibilityStrategy': reading(ofNamespace, (settings) => {
-    const strategy = strategyOf(settings)
-    return strategy && oldNameOf(strategy)
-  }),
+  'GET namespaces/*/*/schemaAutoUpdateCompatibilityStrategy': reading(ofNamespace, (settings) =>
+    oldNameOf(strategyOf(settings) ?? 'FULL'),
+  ),
   'PUT namespaces/*/*/schemaAutoUpdateCompatibilityStrategy': writing(
     ofNamespace,
     (body) => [...strategies].find(([name]) => oldNameOf(name) === body)?.[1],

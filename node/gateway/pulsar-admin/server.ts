@@ -17,11 +17,13 @@ import type { Login } from '../kit/login.ts'
 import { certifiedNameOf } from '../kit/stream.ts'
 import { messageBytesMaxOf } from '../pulsar/session.ts'
 import { Served } from '../served.ts'
+import { whyAbsent } from './absent.ts'
 import { BinaryResponse, type Call, decodeName, httpErrorOf, parseQuery, refuse } from './call.ts'
 import { clusterRoutes } from './cluster.ts'
 import { messageRoutes } from './messages.ts'
 import { namespaceRoutes } from './namespaces.ts'
 import { queryParameters } from './options.ts'
+import { permissionRoutes, topicPermissionRoutes } from './permissions.ts'
 import { policyRoutes } from './policies.ts'
 import { schemaRoutes } from './schemas.ts'
 import { statsRoutes } from './stats.ts'
@@ -47,10 +49,16 @@ export interface PulsarAdminServer extends AsyncDisposable {
   close(): Promise<void>
 }
 
-const routesIn = (domain: string) => ({ ...topicRoutes(domain), ...subscriptionRoutes(domain), ...statsRoutes(domain) })
+const routesIn = (domain: string) => ({
+  ...topicRoutes(domain),
+  ...subscriptionRoutes(domain),
+  ...statsRoutes(domain),
+  ...topicPermissionRoutes(domain),
+})
 export const routes = Object.entries({
   ...clusterRoutes,
   ...tenantRoutes,
+  ...permissionRoutes,
   ...namespaceRoutes,
   ...namespaceTopicRoutes,
   ...namespaceSubscriptionRoutes,
@@ -76,9 +84,7 @@ export async function servePulsarAdmin(options: PulsarAdminOptions): Promise<Pul
     const words = [request.method, ...(api === 'lookup' ? [api] : []), ...path.split('/')]
     const fits = (pattern: string[]) =>
       pattern.length === words.length && pattern.every((word, at) => word === '*' || word === words[at])
-    const route =
-      routes.find(({ pattern }) => fits(pattern)) ??
-      refuse(501, `Grapevine does not support ${request.method} ${url.pathname.slice(0, 300)}`)
+    const route = routes.find(({ pattern }) => fits(pattern)) ?? refuse(501, whyAbsent(request.method, url.pathname))
     served.connectionOf(request, access.isOpen ? undefined : own.user.name).did(route.key)
     const names = words
       .filter((_, at) => route.pattern[at] === '*')

@@ -11,6 +11,7 @@ import { subscriptionTypes } from '../pulsar/subscription.ts'
 import type { Topic } from '../pulsar/topics.ts'
 import { type Call, type Routes, refuse, unlessGone } from './call.ts'
 import { recordsIn } from './messages.ts'
+import { positionIn, requireOwnSubscription, subscriptionIn } from './subscriptions.ts'
 import { nameIn, partitionsIn, singleIn } from './topics.ts'
 
 type Stats = Readonly<Record<string, unknown>>
@@ -33,6 +34,25 @@ export function statsRoutes(domain: string): Routes {
       return statsOf(call, topic, await trafficOf(call, topic))
     },
     [`GET ${domain}/*/*/*/internalStats`]: async (call) => internalStatsOf(await singleIn(call, domain, 'read', 404)),
+    [`PUT ${domain}/*/*/*/backlogSize`]: async (call) => {
+      const topic = await singleIn(call, domain, 'see')
+      const from = await positionIn(call, topic)
+      return from === 'latest'
+        ? 0
+        : topic.partition.bytesFrom(typeof from === 'object' && 'offset' in from ? from.offset : 0)
+    },
+    [`POST ${domain}/*/*/*/subscription/*/analyzeBacklog`]: async (call) => {
+      const topic = await singleIn(call, domain, 'read')
+      requireOwnSubscription(call, topic)
+      if (call.body !== undefined) refuse(501, 'Only the whole backlog can be analyzed')
+      const { lag, next, end } = await topic.partition.groups.describe(subscriptionIn(call))
+      const [firstMessageId, lastMessageId] = [next, end - 1].map((offset) =>
+        lag > 0 ? `${ledgerOf(topic)}:${offset}` : null,
+      )
+      // There are no entry filters, so every message is accepted.
+      const counts = { entries: lag, messages: lag, filterAcceptedEntries: lag, filterAcceptedMessages: lag }
+      return { ...counts, aborted: false, firstMessageId, lastMessageId }
+    },
     [`GET ${domain}/*/*/*/partitioned-stats`]: async (call) => {
       const topics = await partitionedIn(call, domain, 'see')
       const traffic = await trafficOf(call, topics[0] as Topic)

@@ -8,7 +8,7 @@ import { fitsProperties } from '../pulsar/options.ts'
 import { creationRulesOf, requireSubscriptionName } from '../pulsar/subscription.ts'
 import { type Topic, topicsIn } from '../pulsar/topics.ts'
 import { administeredNamespace, type Call, type Routes, refuse, unlessGone } from './call.ts'
-import { nameIn, partitionsIn, singleIn, topicsFor } from './topics.ts'
+import { nameIn, partitionsIn, singleIn, skipAll, topicsFor } from './topics.ts'
 
 const messageId = z.object({
   ledgerId: z.number(),
@@ -64,6 +64,19 @@ export function subscriptionRoutes(domain: string): Routes {
       await onEach(call, async (groups, name) => void Object.assign(all, (await groups.describe(name)).properties))
       return all
     },
+    [`GET ${subscription}/replicatedSubscriptionStatus`]: async (call) => {
+      const all: Record<string, boolean> = {}
+      await onEach(call, async (groups, name, each) => {
+        await groups.describe(name)
+        all[each.name.full] = false
+      })
+      return all
+    },
+    [`POST ${subscription}/replicatedSubscriptionStatus`]: (call) =>
+      onEach(call, async (groups, name) => {
+        await groups.describe(name)
+        if (call.body !== false) refuse(501, 'There is one cluster, so a subscription is not replicated')
+      }),
     [`POST ${subscription}/skip_all`]: (call) => onEach(call, (groups, name) => groups.skip(name, 'latest')),
     [`POST ${subscription}/skip/*`]: async (call) => {
       await singleIn(call, domain, 'read')
@@ -106,13 +119,6 @@ async function whereFound(topics: readonly Topic[], act: (topic: Topic) => Promi
   return (await Promise.all(topics.map((topic) => unlessGone(act(topic).then(() => true))))).includes(true)
 }
 
-async function skipAll(topics: readonly Topic[], to: Position): Promise<void> {
-  for (const { partition } of topics) {
-    const { groups } = partition
-    await Promise.all((await groups.list()).map((name) => unlessGone(groups.skip(name, to))))
-  }
-}
-
 async function allTopicsIn(call: Call): Promise<Topic[]> {
   const scope = call.broker.enter(anybody, await administeredNamespace(call))
   await call.broker.view.refresh()
@@ -134,7 +140,7 @@ function secondsAgo({ broker, names }: Call, at: number): Position {
 }
 
 /** Returns the position before or after the message whose id is the request's body. */
-async function positionIn({ body }: Call, topic: Topic, side: 'before' | 'after' = 'before'): Promise<Position> {
+export async function positionIn({ body }: Call, topic: Topic, side: 'before' | 'after' = 'before'): Promise<Position> {
   const { batchIndex, excluded, ...id } = messageId.parse(body)
   const position = positionOf(topic, id)
   if (typeof position === 'string') return position

@@ -1,8 +1,6 @@
-/** The routes for tenants, namespaces and permissions. */
+/** The routes for tenants and namespaces. */
 import { z } from 'zod'
 import type { TenantSummary } from '../../base/types.ts'
-import { isReadOnly } from '../../broker/accounts.ts'
-import { tenantOf } from '../../broker/tenancy.ts'
 import { PulsarError } from '../pulsar/errors.ts'
 import { coreNamespaceOf, pulsarNamespaceOf } from '../pulsar/names.ts'
 import { administeredNamespace, type Call, type Routes, refuse, requireAdministrator, requireTenant } from './call.ts'
@@ -12,7 +10,6 @@ const tenantInfo = z.object({
   adminRoles: z.array(z.string()).nullish(),
   allowedClusters: z.array(z.string()).nullish(),
 })
-const actions = z.array(z.enum(['produce', 'consume']))
 
 export const tenantRoutes: Routes = {
   'GET tenants': async (call) => {
@@ -43,31 +40,6 @@ export const tenantRoutes: Routes = {
       refuse(409, 'Cannot delete non empty namespace')
     await call.peer.namespaces.delete(name, { force: true })
   },
-  'GET namespaces/*/*/permissions': async (call) => {
-    const name = await administeredNamespace(call)
-    if (isReadOnly(call.login.user)) refuse(401, 'The user is read-only')
-    const granted = (await call.peer.users.list()).flatMap((user) =>
-      user.rights
-        .filter(({ namespace }) => namespace === name)
-        .map(({ write, read }) => [user.name, [write && 'produce', read && 'consume'].filter(Boolean)]),
-    )
-    return Object.fromEntries(granted)
-  },
-  'POST namespaces/*/*/permissions/*': async (call) => {
-    const [namespace, role = ''] = [await administeredNamespace(call), call.names[2]]
-    if (call.isOpen) refuse(501, 'Authorization is not enabled')
-    const account =
-      call.broker.users.accounts.find(role) ?? refuse(404, 'Create the user first: `grapevine user create`')
-    // A user of several tenants cannot use Kafka or OpenWire, so a grant could lock out another tenant's clients.
-    const tenants = [...account.namespaces.map(tenantOf), ...call.broker.tenancy.administeredBy(role)]
-    if (!call.login.isAdministrator && tenants.some((each) => each !== tenantOf(namespace)))
-      refuse(401, 'The user belongs to another tenant, so only an administrator of the cluster can grant this')
-    const granted = actions.parse(call.body)
-    const patternFor = (action: 'produce' | 'consume') => (granted.includes(action) ? '.*' : '')
-    await call.peer.users.setRights(role, namespace, { write: patternFor('produce'), read: patternFor('consume') })
-  },
-  'DELETE namespaces/*/*/permissions/*': async (call) =>
-    call.peer.users.clearRights(call.names[2] ?? '', await administeredNamespace(call)),
 }
 
 export async function tenantIn(call: Call): Promise<TenantSummary> {

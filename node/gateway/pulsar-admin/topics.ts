@@ -1,6 +1,7 @@
 /** The routes for topics, and for the lookup over HTTP. */
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
+import type { Position } from '../../broker/log-groups.ts'
 import type { BrokerLog } from '../../broker/logs.ts'
 import { anybody, type Right } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
@@ -81,6 +82,17 @@ export function topicRoutes(domain: string): Routes {
     },
     [`POST ${domain}/*/*/*/terminate`]: async (call) => (await terminate(call, false))[0],
     [`POST ${domain}/*/*/*/terminate/partitions`]: async (call) => ({ ...(await terminate(call, true)) }),
+    [`DELETE ${domain}/*/*/*/truncate`]: async (call) => {
+      if (domain !== 'persistent') refuse(412, 'A non-persistent topic has nothing to truncate')
+      const topics = await administeredPartitionsIn(call, domain)
+      await skipAll(topics, 'latest')
+      await Promise.all(topics.map(({ partition }) => partition.removeBefore('end')))
+    },
+    // A topic always has all of its partitions.
+    [`POST ${domain}/*/*/*/createMissedPartitions`]: async (call) =>
+      void (await administeredPartitionsIn(call, domain)),
+    // Retention runs by itself, several times a minute.
+    [`POST ${domain}/*/*/*/trim`]: async (call) => void (await administeredPartitionsIn(call, domain)),
     [`GET ${domain}/*/*/*/lastMessageId`]: async (call) => lastIdOf(await singleIn(call, domain, 'read', 404)),
     // Unloading moves a topic to another broker. Here every peer serves every topic, so nothing has to move.
     [`PUT ${domain}/*/*/*/unload`]: async (call) => {
@@ -147,6 +159,13 @@ export async function singleIn(call: Call, domain: string, right: Right | 'see',
   const { full } = nameIn(call, domain)
   const topic = await topicsFor(call).openAny(full, right)
   return topic.name.full === full ? topic : refuse(status, `Topic ${full} is partitioned: use one of its partitions`)
+}
+
+export async function skipAll(topics: readonly Topic[], to: Position): Promise<void> {
+  for (const { partition } of topics) {
+    const { groups } = partition
+    await Promise.all((await groups.list()).map((name) => unlessGone(groups.skip(name, to))))
+  }
 }
 
 async function lastIdOf(topic: Topic): Promise<object> {

@@ -8,6 +8,14 @@ import type { LogStoredSettings } from '../../broker/logs.ts'
 import { fail } from './errors.ts'
 import type { Topic } from './topics.ts'
 
+/** A limit of 0 or less means no limit. */
+export const dispatchRate = z.object({
+  dispatchThrottlingRateInMsg: z.number().default(-1),
+  dispatchThrottlingRateInByte: z.number().default(-1),
+  ratePeriodInSecond: z.number().min(0).default(1),
+  relativeToPublishRate: z.boolean().default(false),
+})
+
 const stored = z
   .object({
     /** Without this mark, a log with one partition is a topic without partitions. */
@@ -25,6 +33,8 @@ const stored = z
     maxSubscriptions: z.number(),
     maxMessageBytes: z.number(),
     maxTopics: z.number(),
+    dispatchRate,
+    subscriptionDispatchRate: dispatchRate,
     /** An empty list allows all types. */
     subscriptionTypes: z.array(z.string()),
     autoSubscription: z.object({ allowAutoSubscriptionCreation: z.boolean() }),

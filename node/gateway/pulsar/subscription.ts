@@ -6,7 +6,7 @@ import { tenantOf } from '../../broker/tenancy.ts'
 import { fail } from './errors.ts'
 import { startAt } from './extents.ts'
 import type { Command } from './frames.ts'
-import { policiesOf } from './policies.ts'
+import { type PulsarSettings, policiesOf } from './policies.ts'
 import { propertiesIn, type Session } from './session.ts'
 import type { Topic } from './topics.ts'
 
@@ -54,10 +54,17 @@ export function isShared(mode: Terms['mode']): boolean {
 /** As in Pulsar, only shared subscriptions have limits on unacknowledged messages. */
 export function paceOf(topic: Topic, mode: Terms['mode']): Pace {
   const unlimited = Number.MAX_SAFE_INTEGER
-  if (!isShared(mode)) return { unackedMax: unlimited, groupUnackedMax: unlimited }
-  const { maxUnacked, maxSubscriptionUnacked } = policiesOf(topic)
+  const { maxUnacked, maxSubscriptionUnacked, dispatchRate, subscriptionDispatchRate } = policiesOf(topic)
+  const rates = { partitionRate: rateOf(dispatchRate), groupRate: rateOf(subscriptionDispatchRate) }
+  if (!isShared(mode)) return { ...rates, unackedMax: unlimited, groupUnackedMax: unlimited }
   const unackedMax = Math.min(maxUnacked || unlimited, limits.logUnackedMax)
-  return { unackedMax, groupUnackedMax: maxSubscriptionUnacked || unlimited }
+  return { ...rates, unackedMax, groupUnackedMax: maxSubscriptionUnacked || unlimited }
+}
+
+function rateOf(policy: PulsarSettings['dispatchRate']): Pace['groupRate'] {
+  const { dispatchThrottlingRateInMsg: records = 0, dispatchThrottlingRateInByte: bytes = 0 } = policy ?? {}
+  const perSecond = (limit: number) => (limit > 0 ? limit / (policy?.ratePeriodInSecond || 1) : Number.MAX_SAFE_INTEGER)
+  return records > 0 || bytes > 0 ? { records: perSecond(records), bytes: perSecond(bytes) } : undefined
 }
 
 /** What the topic's policies say about a subscription that a client would create by using it. */

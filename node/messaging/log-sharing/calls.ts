@@ -35,8 +35,17 @@ export interface Terms {
   readonly properties?: Properties | undefined
 }
 
+/** In one second. */
+export interface Rate {
+  readonly records: number
+  readonly bytes: number
+}
+
 /** The limits that can change while a consumer is connected. Its peer sends them with each request for records. */
 export interface Pace {
+  /** For the group, and for all groups of the partition together. An earlier release ignores both. */
+  readonly groupRate?: Rate | undefined
+  readonly partitionRate?: Rate | undefined
   readonly unackedMax: number
   /** For all consumers of the group together. */
   readonly groupUnackedMax: number

@@ -22,6 +22,7 @@ import type {
   Settlements,
   SharingMode,
 } from './calls.ts'
+import { DispatchRate } from './dispatch-rate.ts'
 import { type Label, labelOf } from './label.ts'
 import { hasEnded, outcomeOf, withPending } from './pending-acks.ts'
 import { Roster } from './roster.ts'
@@ -39,6 +40,7 @@ export class Lender {
   readonly #invariants: Invariants
   readonly #counts = { lent: 0, lentBytes: 0, returned: 0 }
   readonly #unwatch: () => void
+  readonly #rate: DispatchRate
   #mode: SharingMode
   #seating = new Seating([])
   /** Undefined while the group has no consumers, so that an idle group keeps no records in memory. */
@@ -60,6 +62,7 @@ export class Lender {
     this.#logs = logs
     this.#partition = partition
     this.#group = group
+    this.#rate = new DispatchRate(partition)
     this.#invariants = new Invariants(logs.clock.tasks, `group ${group} on ${partition.topic}`)
     this.#mode = mode
     this.store = store
@@ -223,6 +226,7 @@ export class Lender {
     const redriven = this.store.takeRedriven()
     this.#supply?.putBack(redriven)
     this.skipRemoved()
+    this.#rate.update(this.roster.seats[0]?.pace ?? {}, this.#logs.steady.now())
     this.#logs.clock.tasks.run('settle a transaction', this.#decideTransactions())
     // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
     if (!this.#logs.authority.holds(this.#partition)) return
@@ -236,7 +240,7 @@ export class Lender {
   }
 
   #isWanted(): boolean {
-    return this.roster.isComplete && this.#seating.hasRoom && this.#room > 0
+    return this.roster.isComplete && this.#seating.hasRoom && this.#room > 0 && this.#rate.hasRoom
   }
 
   /** Returns false if the unit must go on waiting. */
@@ -244,7 +248,7 @@ export class Lender {
     const { unit } = waiting
     const { progress } = this.store
     if (progress.isDone(unit.first) && progress.firstOpenFrom(unit.first) >= unit.end) return true
-    if (this.#room <= 0 || this.#invariants.isBroken) return false
+    if (this.#room <= 0 || !this.#rate.hasRoom || this.#invariants.isBroken) return false
     const slot = this.#seating.usesSlots ? waiting.slot : undefined
     const seat = this.#seating.choose(unit, slot)
     if (seat === undefined) return false
@@ -264,6 +268,7 @@ export class Lender {
     }
     const count = seat.lend(loan, unit)
     this.#room -= count
+    this.#rate.onLent(count, unit.bytes)
     this.#counts.lent += count
     this.#counts.lentBytes += unit.bytes
     return true

@@ -14,11 +14,12 @@ import type { BlockReplica } from '../log/access/block-reads.ts'
 import { peerOf } from '../log/consensus/replica-id.ts'
 import type { LogContext } from '../log/context.ts'
 import { memberIdOf } from '../log-progress/members.ts'
-import { refuse, SharingRefused } from '../log-progress/refusal.ts'
+import { refuse, SharingRefused, sharingErrors } from '../log-progress/refusal.ts'
 import type { Call, Extent } from './calls.ts'
 import * as calls from './calls.ts'
 import { Leadership } from './leadership.ts'
 import { extentAt, lastExtent } from './units.ts'
+import { UnusedGroups } from './unused-groups.ts'
 import { registerCall, unregisterCall, writersCall } from './writers.ts'
 
 type Handler<R, A> = (
@@ -37,9 +38,11 @@ export class Sharing {
   /** The partitions that have a new leader, whose groups may have consumers that must expire. */
   readonly #unvisited = new Set<TopicName>()
   #tickedAt = 0
+  readonly #unused: UnusedGroups
 
   constructor(logs: LogContext<BlockReplica>) {
     this.#logs = logs
+    this.#unused = new UnusedGroups(logs)
     this.#serveConsumers()
     this.#serveGroups()
     this.#serve(registerCall, ({ writers }, { id, isRenewal, ...terms }, { topic, voters }) => {
@@ -95,6 +98,7 @@ export class Sharing {
   }
 
   onLeader(topic: TopicName): void {
+    this.#unused.onLeader(topic)
     if (this.#logs.partition(topic)?.isLeading) this.#unvisited.add(topic)
     else this.#end(topic)
   }
@@ -108,6 +112,11 @@ export class Sharing {
       const partition = this.#logs.partition(topic)
       if (partition?.isOpeningCommitted) this.#leadershipOf(partition)
       if (!partition?.isLeading || partition.isOpeningCommitted) this.#unvisited.delete(topic)
+    }
+    for (const [partition, group] of this.#unused.due(now)) {
+      const leadership = this.#leadershipOf(partition)
+      if (leadership.find(group)?.roster.isEmpty)
+        this.#logs.clock.tasks.run('delete an unused group', leadership.delete(group), sharingErrors)
     }
     for (const [topic, leadership] of this.#leaderships) {
       if (!leadership.isCurrent || leadership.isIdle) this.#end(topic)

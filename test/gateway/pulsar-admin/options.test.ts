@@ -1,5 +1,8 @@
 /** The effect of each policy and query parameter of the admin API. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
+import { anybody } from '../../../node/broker/permissions.ts'
+import { brokerOf } from '../../../node/gateway/contract.ts'
 import { policies, queryParameters } from '../../../node/gateway/pulsar-admin/options.ts'
 import { testEffects } from '../../helper/effects.ts'
 import { codeOf, eventsOf, peerOf } from '../../helper/mesh.ts'
@@ -43,7 +46,27 @@ const unacked = (consumers) =>
     return (await subscription(topic)).unackedMessages
   })
 
+/** Publishes ten messages, and counts those that two subscriptions have got after a while. */
+const dispatched = inNamespace(async ({ client, topic, isSet }) => {
+  const consumers = await Promise.all(['a', 'b'].map((name) => client.consumer(topic, name)))
+  await fill(client, topic, ...upTo(10))
+  const count = () => consumers.reduce((sum, { received }) => sum + received.length, 0)
+  await eventually(() => count() >= (isSet ? 2 : 20))
+  await sleep(1_000)
+  return count() < 10 ? 'few' : count()
+})
+const slowRate = { dispatchThrottlingRateInMsg: 1, ratePeriodInSecond: 60 }
+
 testEffects(test, policies, benchOf, {
+  dispatchRate: [slowRate, dispatched, 'few', 20],
+  subscriptionDispatchRate: [slowRate, dispatched, 'few', 20],
+  // tools.test.ts waits for the deletion.
+  subscriptionExpirationTime: [
+    2,
+    inNamespace(async ({ peer, name }) => brokerOf(peer, 'test').enter(anybody, name).logs.defaults.groupsUnusedMs),
+    120_000,
+    undefined,
+  ],
   retention: [
     { retentionTimeInMinutes: 0, retentionSizeInMB: 0 },
     inNamespace(async ({ client, topic, admin, isSet }) => {

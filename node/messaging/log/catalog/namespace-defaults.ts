@@ -29,6 +29,11 @@ export class NamespaceDefaults {
     this.#view = view
   }
 
+  /** See `View.isFresh`. */
+  get isFresh(): boolean {
+    return this.#view.isFresh
+  }
+
   of(namespace: string): StoredSettings {
     const entry = this.#registry.get(prefix + encodeURIComponent(namespace))
     if (entry === undefined) return none

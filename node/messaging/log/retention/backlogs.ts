@@ -15,7 +15,10 @@ import { terminatedRegister } from '../replica/admission.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { PartitionSizes } from './unacknowledged.ts'
 
-const sizesCall: LeaderCall<{ lastBytes?: number }, PartitionSizes & { startOfLast?: number }> = { name: 'sizes' }
+const sizesCall: LeaderCall<
+  { lastBytes?: number; from?: number },
+  PartitionSizes & { startOfLast?: number; bytesFrom?: number }
+> = { name: 'sizes' }
 
 export class Backlogs {
   readonly #logs: ReplicatedLogs
@@ -24,7 +27,9 @@ export class Backlogs {
   constructor(logs: ReplicatedLogs, defaults: NamespaceDefaults) {
     this.#logs = logs
     this.defaults = defaults
-    logs.calls.serve(sizesCall, (partition, { lastBytes }) => {
+    logs.calls.serve(sizesCall, (partition, { lastBytes, from }) => {
+      if (from !== undefined)
+        return { ...partition.sizes, bytesFrom: partition.bytesFrom(Math.max(from, partition.start)) }
       if (lastBytes === undefined) return partition.sizes
       const isBefore = (offset: number) => partition.bytesFrom(offset) > lastBytes
       return { ...partition.sizes, startOfLast: bisect(partition.start, partition.stored.stableEnd, isBefore) }
@@ -46,6 +51,17 @@ export class Backlogs {
 
   sizes(topic: TopicName): Promise<PartitionSizes> {
     return this.#logs.calls.ask(topic, sizesCall, {}, limits.coordinatorCallMs)
+  }
+
+  /** Returns the size on disk of the records from an offset on. An earlier release responds with the size of all. */
+  async bytesFrom(topic: TopicName, from: number): Promise<number> {
+    const { bytes, bytesFrom = bytes } = await this.#logs.calls.ask(
+      topic,
+      sizesCall,
+      { from },
+      limits.coordinatorCallMs,
+    )
+    return bytesFrom
   }
 
   /** Finds where the newest records begin that take at most `bytes` on disk. An earlier release responds with 0. */

@@ -1,0 +1,102 @@
+/** The routes for permissions. A grant on a topic is one alternative, `^NAME$`, in the patterns of the user. */
+import { z } from 'zod'
+import { awaitedElsewhere } from '../../base/tasks.ts'
+import { alternativesIn } from '../../base/wire/name-pattern.ts'
+import { type Account, isReadOnly } from '../../broker/accounts.ts'
+import { tenantOf } from '../../broker/tenancy.ts'
+import { splitPartition } from '../pulsar/names.ts'
+import { administeredNamespace, type Call, type Routes, refuse } from './call.ts'
+import { nameIn } from './topics.ts'
+
+const actions = z.array(z.enum(['produce', 'consume']))
+type Actions = z.infer<typeof actions>
+const rights = { produce: 'write', consume: 'read' } as const
+const isOfTopic = (alternative: string) => /^\^(\\\W|[^\\^$.*+?()[\]{}|])+\$$/.test(alternative)
+
+/** The latest change of each user. Tools grant several topics at once, and each change reads the previous result. */
+const changes = new WeakMap<Account, Promise<unknown>>()
+
+export const permissionRoutes: Routes = {
+  'GET namespaces/*/*/permissions/subscription': (call) => grantsIn(call, () => undefined),
+  'GET namespaces/*/*/permissions': (call) =>
+    grantsIn(call, (account, namespace) => {
+      const patterns = account.summary().rights.find((each) => each.namespace === namespace)
+      const wide = actions.element.options.filter(
+        (action) => !alternativesIn(patterns?.[rights[action]] ?? '').every(isOfTopic),
+      )
+      return patterns && (wide.length > 0 || patterns.read + patterns.write === '') ? wide : undefined
+    }),
+  'POST namespaces/*/*/permissions/*': async (call) => {
+    const namespace = await administeredNamespace(call)
+    const [{ name }, granted] = [granteeOf(call, namespace), actions.parse(call.body)]
+    const patternFor = (action: Actions[number]) => (granted.includes(action) ? '.*' : '')
+    await call.peer.users.setRights(name, namespace, { write: patternFor('produce'), read: patternFor('consume') })
+  },
+  'DELETE namespaces/*/*/permissions/*': async (call) =>
+    call.peer.users.clearRights(call.names[2] ?? '', await administeredNamespace(call)),
+}
+
+export function topicPermissionRoutes(domain: string): Routes {
+  const logIn = (call: Call) => {
+    const { log } = nameIn(call, domain)
+    return splitPartition(log) === undefined ? log : refuse(405, 'Permissions apply to the whole partitioned topic')
+  }
+  return {
+    [`GET ${domain}/*/*/*/permissions`]: (call) =>
+      grantsIn(call, (account, namespace) => {
+        const granted = actions.element.options.filter((action) => account.may(rights[action], namespace, logIn(call)))
+        return granted.length > 0 ? granted : undefined
+      }),
+    [`POST ${domain}/*/*/*/permissions/*`]: async (call) => {
+      const namespace = await administeredNamespace(call)
+      await setGrant(call, granteeOf(call, namespace), { namespace, log: logIn(call) }, actions.parse(call.body))
+    },
+    [`DELETE ${domain}/*/*/*/permissions/*`]: async (call) => {
+      const place = { namespace: await administeredNamespace(call), log: logIn(call) }
+      const account = call.broker.users.accounts.find(call.names.at(-1) ?? '')
+      if (account === undefined || !(await setGrant(call, account, place, [])))
+        refuse(412, 'Permissions are not set at the topic level')
+    },
+  }
+}
+
+async function grantsIn(call: Call, pick: (account: Account, namespace: string) => Actions | undefined) {
+  const namespace = await administeredNamespace(call)
+  if (isReadOnly(call.login.user)) refuse(401, 'The user is read-only')
+  await call.broker.view.lookUp()
+  const all = call.broker.users.accounts.all().map((account) => [account.name, pick(account, namespace)])
+  return Object.fromEntries(all.filter(([, granted]) => granted !== undefined))
+}
+
+function granteeOf({ isOpen, broker, login, names }: Call, namespace: string): Account {
+  if (isOpen) refuse(501, 'Authorization is not enabled')
+  const role = names.at(-1) ?? ''
+  const account = broker.users.accounts.find(role) ?? refuse(404, 'Create the user first: `grapevine user create`')
+  // A user of several tenants cannot use Kafka or OpenWire, so a grant could lock out another tenant's clients.
+  const tenants = [...account.namespaces.map(tenantOf), ...broker.tenancy.administeredBy(role)]
+  if (!login.isAdministrator && tenants.some((each) => each !== tenantOf(namespace)))
+    refuse(401, 'The user belongs to another tenant, so only an administrator of the cluster can grant this')
+  return account
+}
+
+/** Resolves with whether the user had a grant on the topic before. */
+function setGrant(call: Call, account: Account, place: { namespace: string; log: string }, granted: Actions) {
+  const own = `^${place.log.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$`
+  const change = async () => {
+    await call.broker.view.lookUp()
+    const {
+      configure = '',
+      write = '',
+      read = '',
+    } = account.summary().rights.find((each) => each.namespace === place.namespace) ?? {}
+    const had = [write, read].some((pattern) => alternativesIn(pattern).includes(own))
+    const next = (pattern: string, action: Actions[number]) =>
+      [...alternativesIn(pattern).filter((each) => each !== own), ...(granted.includes(action) ? [own] : [])].join('|')
+    const patterns = { configure, write: next(write, 'produce'), read: next(read, 'consume') }
+    if (had || granted.length > 0) await call.peer.users.setRights(account.name, place.namespace, patterns)
+    return had
+  }
+  const changing = (changes.get(account) ?? Promise.resolve()).then(change)
+  changes.set(account, changing.catch(awaitedElsewhere))
+  return changing
+}
