@@ -181,7 +181,7 @@ export class Accounts {
     return [...this.#known.keys()].sort().flatMap((name) => this.find(name) ?? [])
   }
 
-  /** Returns the user of a Kafka connection from the address `host`. ACLs apply to tokens and to the cluster's users. */
+  /** Returns the user of a Kafka connection from the address `host`. ACLs do not apply to the users of a file. */
   withAcls(user: User, host: string): User {
     if (!(user instanceof Account || user instanceof TokenUser)) return user
     const { name } = user

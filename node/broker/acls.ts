@@ -97,7 +97,7 @@ export class Acls {
     return [...(this.#byUser.get(user)?.values() ?? [])].flatMap((acls) => [...acls])
   }
 
-  /** Only the denying ACLs of `alias` apply. It is a token's subject, which an operator may take for the user's name. */
+  /** Only the denying ACLs of `alias` apply. It is a token's subject, which looks like a user's name. */
   rulingsFor(user: string, host: string, alias?: string): Rulings {
     const names = alias === undefined ? [user, '*'] : [user, '*', alias]
     const address = addressOf(host)

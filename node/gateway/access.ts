@@ -21,7 +21,8 @@ import {
 } from './http/guard.ts'
 import { LoginLimit } from './http/login-limit.ts'
 import { isRemoteGuest, type Login, Logins } from './kit/login.ts'
-import { type TokenOptions, type Verifiers, verifiersOf } from './token/options.ts'
+import type { TokenOptions } from './token/options.ts'
+import { type Verifiers, verifiersOf } from './token/verifiers.ts'
 import { passwordsOf, type Users } from './users.ts'
 import { WatchedFiles } from './watched-files.ts'
 

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { readTextFile } from '../../cli/input/text.ts'
-import { tokenKeyOf } from '../../node/gateway/kit/token.ts'
+import { tokenKeyOf } from '../../node/gateway/token/static-key.ts'
 import { refusal } from '../helper/refusal.ts'
 import { suite } from '../helper/suite.ts'
 

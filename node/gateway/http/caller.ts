@@ -59,7 +59,7 @@ export class Caller implements Permit {
     return account.isAdministrator ? 'administrator' : account.isReadOnly ? 'read-only' : 'login'
   }
 
-  /** Returns the user whose permission keeps a push alive. Throws for a token's user, whom the cluster does not know. */
+  /** The user whose permission keeps a push alive. A token expires, so its user must be an administrator. */
   get pushOwner(): string | undefined {
     if (this.account === undefined || !('tags' in this.account)) return this.account?.name
     this.check('administrator')

@@ -11,7 +11,7 @@ import { anybody, type User } from '../../broker/permissions.ts'
 import { TokenUser } from '../../broker/token-user.ts'
 import type { Broker } from '../contract.ts'
 import { isEqualInConstantTime, isLoopbackClient } from '../http/guard.ts'
-import type { Verifiers } from '../token/options.ts'
+import type { Verifiers } from '../token/verifiers.ts'
 import type { Passwords } from '../users.ts'
 
 export interface Login {

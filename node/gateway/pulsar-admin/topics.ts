@@ -83,8 +83,8 @@ export function topicRoutes(domain: string): Routes {
     [`POST ${domain}/*/*/*/terminate`]: async (call) => (await terminate(call, false))[0],
     [`POST ${domain}/*/*/*/terminate/partitions`]: async (call) => ({ ...(await terminate(call, true)) }),
     [`DELETE ${domain}/*/*/*/truncate`]: async (call) => {
-      if (domain !== 'persistent') refuse(412, 'A non-persistent topic has nothing to truncate')
       const topics = await administeredPartitionsIn(call, domain)
+      if (domain !== 'persistent') refuse(412, 'A non-persistent topic has nothing to truncate')
       await skipAll(topics, 'latest')
       await Promise.all(topics.map(({ partition }) => partition.removeBefore('end')))
     },

@@ -37,6 +37,8 @@ export class KeySet {
   readonly #parts: KeySetParts
   #keys: { text: string; find: JWTVerifyGetKey } | undefined
   #fetching: Promise<void> | undefined
+  /** The stored keys at the time of the last fetch. They are not newer than `#keys`. */
+  #superseded: string | undefined
   #triedAt = Number.NEGATIVE_INFINITY
   /** Set from a failed fetch until one succeeds. It ends the trouble. */
   #endOutage: (() => void) | undefined
@@ -59,7 +61,7 @@ export class KeySet {
     // A login does not wait for a provider that is known to be down.
     else if (ageMs > limits.providerRetryMs) this.#parts.clock.tasks.run('fetch the keys', this.refresh())
     const stored = this.#endOutage && this.#parts.providerKeys.get(this.#issuer)
-    if (stored) this.#use(stored)
+    if (stored && stored !== this.#superseded) this.#use(stored)
     if (this.#keys === undefined) await (this.#fetching ?? this.refresh())
     return this.#keys?.find
   }
@@ -82,6 +84,7 @@ export class KeySet {
     try {
       const keys = await within(clock, limits.providerTimeoutMs, (signal) => keysOf(issuer, signal))
       this.#use(keys)
+      this.#superseded = providerKeys.get(issuer)
       this.#endOutage = void this.#endOutage?.()
       clock.tasks.run("store the provider's keys", providerKeys.set(issuer, keys), operatingErrors)
     } catch (error) {

@@ -1,4 +1,4 @@
-/** Limits the rate at which a leader lends the records of one group. An entry is lent whole, and paid for afterwards. */
+/** Limits the rate at which a leader lends one group's records. A large entry is lent whole, and delays the next. */
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Pace, Rate } from './calls.ts'
 

@@ -6,6 +6,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
 import { everything, providerOf } from '../../gateway/token/provider.ts'
+import { textOf } from '../../helper/manual.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { compiled, testWithJava as testWithJms } from '../jms/java.ts'
@@ -21,7 +22,8 @@ const place = (name) => join(import.meta.dirname, name)
 async function setUp(tools, protocols, lifetime = seconds) {
   const provider = await providerOf(tools.use, { seconds: lifetime })
   const listeners = protocols.flatMap((protocol) => ['--serve', `${protocol}=127.0.0.1:0`])
-  const cluster = await clusterOf(tools, [...provider.flags, ...listeners])
+  const flags = /--oidc-issuer .*/.exec(textOf('docs/operate/tokens.md'))[0].replace(/https:\S+/, provider.issuer)
+  const cluster = await clusterOf(tools, [...flags.split(' '), ...listeners])
   const urlsOf = (protocol) => cluster.peers.map(({ events: [ready] }) => ready.serves[protocol])
   return { provider, cluster, urlsOf }
 }

@@ -1,13 +1,16 @@
 /** The effect of each optional field of a command, and of each query parameter of the WebSocket API. */
+
+import { SignJWT } from 'jose'
 import * as assert from 'uvu/assert'
 import { commands } from '../../../node/gateway/pulsar/commands.ts'
 import { commandFields, socketParameters } from '../../../node/gateway/pulsar/options.ts'
+import { servePulsar } from '../../../node/pulsar.ts'
 import { testEffects } from '../../helper/effects.ts'
 import { codeOf, eventsOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { benchOf, eventually, fill, pathOf, servedOn } from '../pulsar-admin/bench.ts'
 import { statusOf, textsOf } from '../pulsar-admin/client.ts'
-import { batchOf } from './client.ts'
+import { batchOf, PulsarClient } from './client.ts'
 
 const test = suite('pulsar options')
 const pairs = [{ key: 'team', value: 'a' }]
@@ -46,6 +49,21 @@ const afterSeek = (commandOf) =>
   })
 
 testEffects(test, commandFields, benchOf, {
+  'connect.feature_flags': [
+    { renewsToken: true },
+    field(async (fields, { peer }) => {
+      const tokenKey = Buffer.alloc(32, 1)
+      await using server = await servePulsar({ peer, listen: '127.0.0.1:0', tokenKey, users: { ann: 'secret' } })
+      const claims = { sub: 'ann', exp: Date.now() / 1_000 + 9 }
+      const token = await new SignJWT(claims).setProtectedHeader({ alg: 'HS256' }).sign(tokenKey)
+      const client = await PulsarClient.open(undefined, server.address, { token, ...fields })
+      await eventually(() => client.isClosed || client.notices.length > 0)
+      client.socket.destroy()
+      return client.notices.some(({ name }) => name === 'authChallenge')
+    }),
+    true,
+    false,
+  ],
   'connect.auth_data': [
     'ann:secret',
     field(({ authData }, { locked }) => codeOf(locked.connect({ token: authData }))),

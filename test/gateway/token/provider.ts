@@ -5,7 +5,7 @@ import { createServer, type RequestListener } from 'node:http'
 import { SignJWT } from 'jose'
 import Provider from 'oidc-provider'
 
-export const audience = 'grapevine'
+const audience = 'grapevine'
 export const everything = ['configure', 'write', 'read'].map((right) => `${audience}.${right}:*/*`).join(' ')
 
 const newKey = () => ({ kid: randomUUID(), ...generateKeyPairSync('rsa', { modulusLength: 2048 }) })
@@ -13,7 +13,7 @@ const newKey = () => ({ kid: randomUUID(), ...generateKeyPairSync('rsa', { modul
 /** The client `app` has the secret `secret`, and its tokens have all permissions. */
 export async function providerOf(use, { seconds = 600 } = {}) {
   let handle: RequestListener
-  const state = { keys: [newKey()], isDown: false, fetches: 0, issued: 0 }
+  const state = { keys: [newKey()], isDown: false, fetches: 0 }
   const server = createServer((request, response) => {
     if (state.isDown) return request.socket.destroy()
     state.fetches += Number(request.url === '/jwks')
@@ -37,15 +37,12 @@ export async function providerOf(use, { seconds = 600 } = {}) {
       features: { clientCredentials: { enabled: true }, devInteractions: { enabled: false }, resourceIndicators },
       jwks: { keys: state.keys.map(({ kid, privateKey }) => ({ kid, ...privateKey.export({ format: 'jwk' }) })) },
       ttl: { ClientCredentials: seconds },
-    })
-      .on('client_credentials.issued', () => state.issued++)
-      .callback()
+    }).callback()
   }
   start()
   return Object.assign(state, {
     issuer,
     oidc: { issuer, audience },
-    flags: ['--oidc-issuer', issuer, '--oidc-audience', audience],
     /** Signs with a new key from now on. */
     rotate({ keepsOld = true } = {}) {
       state.keys = [newKey(), ...(keepsOld ? state.keys : [])]

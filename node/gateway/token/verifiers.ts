@@ -1,0 +1,37 @@
+/** Checks the options for tokens. The code that verifies tokens is loaded only if an option asks for it. */
+import { z } from 'zod'
+import { optionError } from '../../base/errors.ts'
+import type { Broker } from '../contract.ts'
+import { isSecure, type TokenOptions } from './options.ts'
+import type { Provider } from './provider.ts'
+import type { Token } from './static-key.ts'
+
+export interface Verifiers {
+  provider?: Provider | undefined
+  /** Resolves with the token, or with a text that says why it is refused. */
+  verifyByKey?: ((token: string) => Promise<Token | string>) | undefined
+}
+
+const oidcOptions = z.strictObject({
+  issuer: z.string().refine(isSecure, 'give an https URL, or an http URL on loopback'),
+  audience: z.string().min(1),
+  scopePrefix: z.string().optional(),
+  scopeClaims: z.array(z.string().min(1)).optional(),
+})
+
+/** Rejects with `InvalidOption`. */
+export async function verifiersOf(options: TokenOptions, broker: Broker): Promise<Verifiers> {
+  const { oidc, tokenKey, tokenIssuer: issuer, tokenAudience: audience } = options
+  const verifiers: Verifiers = {}
+  if (issuer === '' || audience === '') throw optionError('tokenKey', 'the issuer and the audience cannot be empty')
+  if (tokenKey !== undefined) {
+    const { tokenKeyOf, verifyToken } = await import('./static-key.ts')
+    const key = await tokenKeyOf(tokenKey)
+    verifiers.verifyByKey = (token) => verifyToken(token, key, broker.clock.now(), { issuer, audience })
+  }
+  if (oidc === undefined) return verifiers
+  const [issue] = oidcOptions.safeParse(oidc).error?.issues ?? []
+  if (issue !== undefined) throw optionError('oidc', `${['oidc', ...issue.path].join('.')}: ${issue.message}`)
+  const { Provider } = await import('./provider.ts')
+  return { ...verifiers, provider: new Provider(oidc, broker) }
+}
