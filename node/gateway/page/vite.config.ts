@@ -25,14 +25,20 @@ function stylesInOneFile(): Plugin {
   }
 }
 
-/** Excludes `bezier-js` from the bundle. force-graph needs it only for curved links, and our links are straight. */
-function withoutCurves(): Plugin {
-  const stub = '\0no-curves'
+/** force-graph needs these libraries only for curved links and automatic colours, which the console does not use. */
+const stubs: Readonly<Record<string, string>> = {
+  'bezier-js': 'export const Bezier = undefined',
+  'd3-scale': 'export const scaleOrdinal = () => undefined',
+  'd3-scale-chromatic': 'export const schemePaired = undefined',
+}
+
+function withoutUnusedLibraries(): Plugin {
+  const prefix = '\0stub:'
   return {
-    name: 'without-curves',
+    name: 'without-unused-libraries',
     enforce: 'pre',
-    resolveId: (id) => (id === 'bezier-js' ? stub : undefined),
-    load: (id) => (id === stub ? 'export const Bezier = undefined' : undefined),
+    resolveId: (id) => (Object.hasOwn(stubs, id) ? prefix + id : undefined),
+    load: (id) => (id.startsWith(prefix) ? stubs[id.slice(prefix.length)] : undefined),
   }
 }
 
@@ -40,7 +46,7 @@ export default defineConfig({
   root: import.meta.dirname,
   base: './',
   logLevel: 'warn',
-  plugins: [stylesInOneFile(), withoutCurves()],
+  plugins: [stylesInOneFile(), withoutUnusedLibraries()],
   build: {
     target: 'es2022',
     modulePreload: false,
