@@ -1,5 +1,5 @@
 /** Takes the messages of a queue. Two forwarders would mix up the order, so the source holds a lease. */
-import { waitAtMost } from '../../base/async.ts'
+import { hurry, waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { awaitedElsewhere, settleErrors } from '../../base/tasks.ts'
@@ -95,7 +95,10 @@ class QueueSource implements Source<Taken> {
   }
 
   ack(parcels: readonly Taken[]): Promise<unknown> {
-    return Promise.all(parcels.map((parcel) => this.#settled(parcel).ack()))
+    // These share one promise for each write. A message whose delivery has ended is forwarded again, and skipped.
+    const writes = new Set(parcels.map((parcel) => this.#settled(parcel).ackPatiently()))
+    for (const write of writes) hurry(write)
+    return Promise.all(writes)
   }
 
   reject(parcel: Taken): Promise<unknown> {
