@@ -4,6 +4,8 @@ import type { AccessOptions } from './gateway/access.ts'
 import type { MqttOptions } from './gateway/mqtt/server.ts'
 import type { KafkaOptions } from './kafka.ts'
 
+export { type Dialect, dialects } from './gateway/kit/dialect.ts'
+
 /** The usual port of each protocol. */
 export const ports = {
   sqs: 9324,
@@ -19,11 +21,14 @@ export const ports = {
 } as const
 export type Protocol = keyof typeof ports
 
+/** The protocols that have the option `dialect`. */
+export const withDialects: readonly string[] = ['amqp', 'mqtt', 'stomp'] satisfies Protocol[]
+
 /** A protocol ignores the options of other protocols. */
 export interface ListenerOptions
   extends Partial<AccessOptions>,
     Pick<KafkaOptions, 'partitions' | 'autoCreate'>,
-    Pick<MqttOptions, 'sessionExpiryMs' | 'maxBacklog'> {
+    Pick<MqttOptions, 'sessionExpiryMs' | 'maxBacklog' | 'dialect'> {
   protocol: Protocol
   /** See `PulsarOptions`. */
   maxMessageBytes?: number | undefined

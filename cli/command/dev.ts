@@ -10,7 +10,7 @@ import { withRunningApi } from '../connect/open.ts'
 import { definitionsDescription, readDefinitions } from '../definitions.ts'
 import { environmentWith, runChild } from '../dev/child.ts'
 import { atLeastOne, count, each, folder } from '../options/argument.ts'
-import { serving } from '../options/serve.ts'
+import { dialect, dialectHelp, serving } from '../options/serve.ts'
 import { apiDescription } from '../options/shared-options.ts'
 import { note, paint, tell, tellIfUnexpected, writeJson } from '../output.ts'
 import { aborted, started, stopSignal } from '../process/stop.ts'
@@ -43,6 +43,7 @@ export function addDev(program: Command): void {
     .option('--seed <n>', 'repeat the choices of an earlier run with --chaos (default: random)', count)
     .option('--allow-push <host>', 'as for `up`. Loopback is always allowed (repeatable)', each)
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
+    .option('--dialect <broker>', dialectHelp, dialect)
     .option('--exact', 'refuse the requests that the real brokers refuse, instead of reporting them')
     .option('--json', 'print a `ready` event, and each fault, as JSON lines')
     .action(dev)
@@ -103,6 +104,7 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
     data,
     strict,
     exact,
+    dialect: given.dialect,
     allowPush,
     token,
     chaos,
@@ -138,9 +140,12 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
 }
 
 async function tellInvalidRequests(peer: Peer): Promise<void> {
-  for await (const event of peer.events())
+  for await (const event of peer.events()) {
     if (event.type === 'request-invalid')
       tell(`${paint('yellow', 'invalid')} ${event.protocol} refuses ${event.request}. So does \`dev --exact\``)
+    else if (event.type === 'option-unmet' && event.reason.includes('--dialect'))
+      tell(`${paint('yellow', 'unmet')} ${event.protocol} ${event.option}: ${event.reason}`)
+  }
 }
 
 /** Chooses the link and variables to print. The `ready` event is a program's only way to learn a generated token. */

@@ -16,7 +16,7 @@ import {
   type PeerStatus,
   startMonitor,
 } from '../../node/index.ts'
-import { type ListenerOptions, labelOf, type Server, serve } from '../../node/serve.ts'
+import { type ListenerOptions, labelOf, type Server, serve, withDialects } from '../../node/serve.ts'
 import { openApi, shownTokenOf } from '../connect/api.ts'
 import { announce, defaultFolder, lastIn } from '../connect/folder.ts'
 import { peerOptionsOf, retryWhileInUse } from '../connect/open.ts'
@@ -63,6 +63,7 @@ async function up(options: UpOptions): Promise<void> {
     ...servingOptionsOf(options),
     ...kafkaOptionsOf(options),
     ...mqttOptionsOf(options),
+    ...dialectOptionsOf(options),
     maxMessageBytes: options.pulsarMaxMessage,
   })
   const asked = options.ephemeral ? null : resolve(options.data ?? defaultFolder())
@@ -151,6 +152,12 @@ function mqttOptionsOf(options: UpOptions): Pick<ListenerOptions, 'sessionExpiry
   if ((sessionExpiryMs ?? maxBacklog) !== undefined && !options.serve?.some(({ protocol }) => protocol === 'mqtt'))
     throw new GrapevineError('InvalidOption', 'the --mqtt options need --serve mqtt', { option: 'serve' })
   return { sessionExpiryMs, maxBacklog }
+}
+
+/** Throws `InvalidOption`. */
+function dialectOptionsOf({ dialect, serve = [] }: UpOptions): Pick<ListenerOptions, 'dialect'> {
+  if (dialect === undefined || serve.some(({ protocol }) => withDialects.includes(protocol))) return { dialect }
+  throw new GrapevineError('InvalidOption', '--dialect needs --serve amqp, mqtt or stomp', { option: 'serve' })
 }
 
 function start(data: string | null, options: UpOptions, stop: AbortSignal): Promise<Peer> {

@@ -1,6 +1,14 @@
 /** Parses `--serve`. See docs/operate/deployment.md, "Listeners". */
 import { InvalidArgumentError } from 'commander'
-import { type ListenerOptions, labelOf, type Protocol, ports } from '../../node/serve.ts'
+import {
+  type Dialect,
+  dialects,
+  type ListenerOptions,
+  labelOf,
+  type Protocol,
+  ports,
+  withDialects,
+} from '../../node/serve.ts'
 
 /**
  * `all` leaves out the management API, because that API can read messages and delete queues. It leaves out the
@@ -12,7 +20,7 @@ const sets: Readonly<Record<string, readonly string[]>> = {
   everything: Object.keys(ports),
 }
 const words = ['plain', 'anonymous', 'no-admin']
-const settings = ['name', 'advertise', 'users', 'cert', 'key', 'ca']
+const settings = ['name', 'advertise', 'users', 'cert', 'key', 'ca', 'dialect']
 /** Only these protocols tell their clients an address. */
 const advertising = ['kafka', 'pulsar', 'pulsar-admin']
 
@@ -62,11 +70,22 @@ function optionsIn(protocol: string, query: string): Partial<ListenerOptions> {
   }
   if (given.advertise !== undefined && !advertising.includes(protocol))
     throw new InvalidArgumentError(`${protocol} advertises no address. Only ${advertising.join(', ')} do.`)
+  if (given.dialect !== undefined && !withDialects.includes(protocol))
+    throw new InvalidArgumentError(`${protocol} has no dialects. Only ${withDialects.join(', ')} do.`)
+  if (given.dialect !== undefined) dialect(String(given.dialect))
   const { cert, key, ca, ...options } = given as Partial<Record<'cert' | 'key' | 'ca', string>>
   if ((cert ?? key ?? ca) === undefined) return options
   if (cert !== undefined && key !== undefined) return { ...options, tls: { cert, key, ca } }
   throw new InvalidArgumentError('The options cert and key need each other, and ca needs both.')
 }
+
+export function dialect(text: string): Dialect {
+  const found = dialects.find((each) => each === text)
+  if (found === undefined) throw new InvalidArgumentError(`Give the dialect ${dialects.join(' or ')}.`)
+  return found
+}
+
+export const dialectHelp = 'whose addresses MQTT, STOMP and AMQP 1.0 use: activemq (default) or rabbitmq'
 
 /** Fills in the options that apply to all listeners, and numbers the further listeners of a protocol. */
 export function withDefaults(

@@ -5,7 +5,7 @@ import type { ListenerOptions } from '../../node/serve.ts'
 import type { PlaceOptions } from '../connect/open.ts'
 import { definitionsDescription } from '../definitions.ts'
 import { age, atLeastOne, count, duration, each, folder, size, user } from '../options/argument.ts'
-import { serving } from '../options/serve.ts'
+import { dialect, dialectHelp, serving } from '../options/serve.ts'
 import { networkOptions } from '../options/shared-options.ts'
 
 export interface UpOptions extends PlaceOptions {
@@ -29,6 +29,7 @@ export interface UpOptions extends PlaceOptions {
   maxMemory?: number
   strict?: boolean
   exact?: boolean
+  dialect?: ListenerOptions['dialect']
   allowPush?: string[]
   definitions?: string
   monitor?: string
@@ -224,6 +225,7 @@ function addProtocolOptions(command: Command): void {
       each,
     )
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
+    .option('--dialect <broker>', dialectHelp, dialect)
     .option('--exact', 'refuse the requests that the real brokers refuse, instead of reporting them')
     .option(
       '--kafka-advertise <host[:port]>',

@@ -14,6 +14,8 @@ export interface Delivery extends Settleable {
   readonly attempt: number
   /** If true, the message must be marked as redelivered even in its first attempt, because it has lost its place. */
   readonly isOvertaken?: boolean
+  /** Set for a message of a stream. */
+  readonly streamOffset?: number
   /**
    * The methods that acknowledge or return the message. Keep this object instead of the whole delivery, because it does
    * not keep the body of a durable queue's message in memory.
@@ -69,7 +71,12 @@ export interface Sink {
   onCancelled(): void
 }
 
+/** `last` is the newest message, and `latest` the first message after it. */
+export type StreamStart = 'earliest' | 'last' | 'latest' | number | Date
+
 export interface ConsumeOptions {
+  /** For a stream: where to start. Default: `latest`. */
+  readonly from?: StreamStart | undefined
   /** The maximum number of unacknowledged messages that the client accepts. It can be `Infinity`. */
   readonly credit: number
   /** If true, the queue allows no other consumer in the whole cluster. */

@@ -15,6 +15,7 @@ import { defaultExchangeName, Guard, requireRoutes } from './guard.ts'
 import type { BrokerParts } from './parts.ts'
 import { firstOccurrence, type Occurrence, prefixOf } from './scheduled.ts'
 import { requirePublishable } from './subjects.ts'
+import { routeOfSubject, subjectsFedBy, topicExchange } from './topic-exchange.ts'
 
 /** The minimum memory overhead of a record that is waiting to be written to disk. */
 const recordBytes = 16
@@ -48,6 +49,7 @@ export interface Destination {
   readonly changes?: number | undefined
   /** For an exchange: the destinations of this and all earlier routings. */
   readonly reached?: Route['reached']
+  readonly hasSubjects?: boolean
   /** For a subject: the topics of all earlier routings. */
   readonly before?: ReadonlySet<TopicName>
 }
@@ -87,7 +89,7 @@ export class Destinations {
   /** Routes a message again, and returns only the destinations that it has not reached. Throws `BrokerError`. */
   again(earlier: Destination): Destination {
     const destination = this.#now(earlier.envelope, undefined, earlier.reached)
-    if (earlier.envelope.subject === undefined) return destination
+    if (!destination.hasSubjects) return destination
     const before = new Set([...(earlier.before ?? []), ...earlier.targets.map(({ name }) => name)])
     const targets = destination.targets.filter(({ name }) => !before.has(name))
     return { ...destination, targets, before, guarded: this.#guardedOf(earlier.envelope, targets) }
@@ -132,6 +134,34 @@ export class Destinations {
   }
 
   #now(envelope: Envelope, delayMs: number | undefined, earlier?: Route['reached']): Destination {
+    const { subject, routes } = envelope
+    const { namespace } = this.#guard
+    const first = this.#direct(envelope, delayMs, earlier)
+    if (subject?.isRouted) {
+      // A will may be due after its namespace was emptied.
+      if (this.#parts.routing.settings(this.#guard.storedName('exchange', topicExchange)) === undefined) return first
+      const routed = {
+        ...envelope,
+        subject: undefined,
+        exchange: topicExchange,
+        routes: [routeOfSubject(subject.name)],
+      }
+      return { ...joined(this.#direct(routed, delayMs, earlier), first), envelope, isFound: first.isFound }
+    }
+    const names = first.reached ? subjectsFedBy(this.#parts.parameters, namespace, first.reached.passed, routes) : []
+    return names.reduce(
+      (all, name) => joined(all, this.#direct({ ...envelope, subject: { name } }, delayMs, undefined, true)),
+      first,
+    )
+  }
+
+  /** With `isPermitted`, the user's permission for an exchange also covers the subject. */
+  #direct(
+    envelope: Envelope,
+    delayMs: number | undefined,
+    earlier?: Route['reached'],
+    isPermitted = false,
+  ): Destination {
     const { routing, subjects, view } = this.#parts
     const { namespace } = this.#guard
     const { routes, rank, subject, dedupId } = envelope
@@ -147,7 +177,7 @@ export class Destinations {
         }
     const work = envelope.isExempt ? undefined : new Work(limits.routingStepsMax, tooHardToRoute)
     if (subject !== undefined) {
-      requirePublishable(this.#guard, subject)
+      if (!isPermitted) requirePublishable(this.#guard, subject)
       // Others may depend on the binding of a user who has left the namespace, so that binding passes everything.
       const mayRead = (name: string) => {
         const user = this.#parts.users.accounts.find(name)
@@ -165,6 +195,7 @@ export class Destinations {
         guarded: this.#guardedOf(envelope, targets),
         sendToOthers: undefined,
         isFound: !subjects.whenReady(),
+        hasSubjects: true,
         changes: view.changes,
       }
     }
@@ -234,6 +265,17 @@ export class Destinations {
       throw guard.refusal('internal-exchange', 'exchange', name)
     requireRoutes(this.#parts, guard, 'write', { exchange, routes })
     return exchange
+  }
+}
+
+/** Adds the targets of a subject to those of an exchange. A queue that is bound to both gets one copy. */
+function joined(routed: Destination, { targets, guarded }: Destination): Destination {
+  const more = targets.filter(({ name, key }) => !routed.targets.some((each) => each.name === name && each.key === key))
+  return {
+    ...routed,
+    targets: [...routed.targets, ...more],
+    guarded: guarded === undefined ? routed.guarded : [...(routed.guarded ?? []), ...guarded],
+    hasSubjects: true,
   }
 }
 

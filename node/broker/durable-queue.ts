@@ -11,6 +11,7 @@ import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { DurableConsumer } from './durable-consumer.ts'
 import type { BrokerParts } from './parts.ts'
 import type { BrowsedMessage, QueueCounts, QueueEngine } from './queue.ts'
+import { readStream } from './stream.ts'
 
 export class DurableQueue implements QueueEngine {
   readonly #parts: BrokerParts
@@ -25,6 +26,10 @@ export class DurableQueue implements QueueEngine {
 
   settings(protocol: string): string | undefined {
     return this.#parts.queues.rules.catalog.settingsOf(this.#name, protocol)
+  }
+
+  get isStream(): boolean {
+    return this.#parts.queues.rules.catalog.rulesOf(this.#name)?.isStream === true
   }
 
   conflictWith(given: Rules): keyof Rules | undefined {
@@ -73,10 +78,9 @@ export class DurableQueue implements QueueEngine {
     }
   }
 
-  async consume(
-    { credit, isExclusive, selector, priority }: ConsumeOptions,
-    sink: Sink,
-  ): Promise<Consumer | undefined> {
+  async consume(options: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
+    if (this.isStream) return readStream(this.#parts, this.#name, options, sink)
+    const { credit, isExclusive, selector, priority } = options
     const seat = { ...this.#parts.queues.rules.consumers.enter(this.#name, isExclusive), priority }
     try {
       await seat.admitted

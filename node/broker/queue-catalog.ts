@@ -153,6 +153,11 @@ export class QueueCatalog {
     return stored && this.#parts.temporary.open(stored)?.about
   }
 
+  /** False while a member of the cluster has a version without streams. */
+  get allowsStreams(): boolean {
+    return this.#parts.queues.engines.lackingStreams.length === 0
+  }
+
   /** A number that changes whenever a durable queue is declared or deleted. */
   get changes(): number {
     return this.#parts.queues.rules.catalog.changes
@@ -268,12 +273,15 @@ export class QueueCatalog {
   async #createDurable(stored: TopicName, declaration: Declaration): Promise<BrokerQueue> {
     const { rules, protocol, settings } = declaration
     const { catalog, usage } = this.#parts.queues.rules
+    if (rules.isStream) this.#parts.queues.engines.requireStreams()
     await this.#parts.queues.engines.prepare(stored, declaration)
     await catalog.declare(stored, rules, protocol, JSON.stringify(settings))
     usage.touch(stored)
-    // Open the queue here, so that its first messages are dead-lettered on time when they expire. The queue's replicas
+    // Open the queue here, so that its first messages are dropped or dead-lettered on time. The queue's replicas
     // may not have noticed the messages by then.
-    if (deadLetterRouteOf(rules) !== undefined) await this.#engineOf(stored).open()
+    const { maxLength, maxBytes, isStream } = catalog.rulesOf(stored) ?? rules
+    const isLimited = !isStream && Boolean(maxLength || maxBytes)
+    if (isLimited || deadLetterRouteOf(rules) !== undefined) await this.#engineOf(stored).open()
     return this.#durableQueue(stored)
   }
 

@@ -25,6 +25,7 @@ export interface BrowsedMessage {
 
 /** Implemented by durable and by temporary queues. Calls reject with `TopicDeleted` once the queue is deleted. */
 export interface QueueEngine {
+  readonly isStream?: boolean
   settings(protocol: string): string | undefined
   touch(): void
   counts(): Promise<QueueCounts>
@@ -71,6 +72,11 @@ export class BrokerQueue {
 
   get flow(): Flow {
     return this.#parts.topics.traffic.of('queue', this.#guard.storedName('queue', this.name))
+  }
+
+  /** A stream keeps the messages that are read. See `stream.ts`. */
+  get isStream(): boolean {
+    return this.#engine.isStream === true
   }
 
   /** Returns the JSON settings that the protocol's gateway stored when it declared the queue. */

@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
 import { checkObject, checkOptions, invalidOption } from '../base/validate.ts'
-import { type Protocol, ports } from '../serve.ts'
+import { type Dialect, dialects, type Protocol, ports, withDialects } from '../serve.ts'
 import { type ChaosEvent, type Fault, faults } from './chaos/dice.ts'
 import type { Plan } from './plan.ts'
 
@@ -26,6 +26,8 @@ export interface DevOptions {
   strict?: boolean | undefined
   /** See `PeerOptions.exact`. */
   exact?: boolean | undefined
+  /** See `MqttOptions.dialect`. */
+  dialect?: Dialect | undefined
   /** Further endpoints that the peers may call, besides loopback. See `PeerOptions.allowPush`. */
   allowPush?: readonly string[] | undefined
   /** The faults that strike by themselves. With an empty list, faults come only from `inject`. */
@@ -52,6 +54,10 @@ const devOptions = z.strictObject({
   data: text,
   strict: flag,
   exact: flag,
+  dialect: z
+    .enum(dialects)
+    .optional()
+    .describe(`takes ${dialects.join(' or ')}`),
   allowPush: z.array(z.string()).optional().describe('takes a list of hosts or addresses'),
   definitions: z.unknown().optional(),
   token: text,
@@ -74,5 +80,8 @@ export function planOf(options: DevOptions): Plan {
   if (advertise !== undefined && /:\d+$/.test(advertise) && peers > 1)
     throw invalidOption('advertise', 'can have a port only with one peer')
   if (checked.seed !== undefined && checked.chaos === undefined) throw invalidOption('seed', 'needs `chaos`')
-  return { bind, advertise, hasRandomPorts, protocols: [...new Set(serve)] }
+  const { dialect } = checked
+  if (dialect !== undefined && !serve.some((protocol) => withDialects.includes(protocol)))
+    throw invalidOption('dialect', 'needs amqp, mqtt or stomp in `serve`')
+  return { bind, advertise, hasRandomPorts, dialect, protocols: [...new Set(serve)] }
 }

@@ -8,6 +8,7 @@ export interface Plan {
   readonly advertise: string | undefined
   readonly protocols: readonly Protocol[]
   readonly hasRandomPorts: boolean
+  readonly dialect?: ListenerOptions['dialect']
 }
 
 const apiPort = 7400
@@ -29,6 +30,7 @@ export function listenersOf(plan: Plan, peer: number): (ListenerOptions & { list
     listen: addressOf(plan, peer, port),
     anonymous: true,
     plain: true,
+    ...(plan.dialect && { dialect: plan.dialect }),
   })
   return plan.protocols.flatMap((protocol) => {
     if (protocol !== 'kafka') return listenerOf(protocol)

@@ -23,7 +23,7 @@ test(
     writeFileSync(file, `\ufeff${JSON.stringify(exported, null, 2).replaceAll('\n', '\r\n')}`)
     const { stdout, stderr } = await ok(run())
     assert.match(stderr, 'imported 4 exchanges, 3 queues, 5 bindings')
-    assert.match(stdout.toString(), /^queue +log +\/ +the queue type stream is not supported$/m)
+    assert.match(stdout.toString(), /^queue +log +\/ +the queue type rabbit_mqtt_qos0_queue is not supported$/m)
     assert.match((await ok(peer.run(['exchange', 'list']))).stdout.toString(), /orders +topic, else lost +eu +eu\.\*/)
   },
   { deadlineMs: 240_000 },

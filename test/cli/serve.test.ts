@@ -38,10 +38,20 @@ test('a protocol can have several listeners, and each takes the common options t
     'amqp?plain=no': 'no option "plain=no"',
     'amqp?name=': 'no option',
     'amqp?advertise=x': 'advertises no address',
+    'kafka?dialect=rabbitmq': 'has no dialects',
+    'mqtt?dialect=other': 'activemq or rabbitmq',
     'amqp?cert=c': 'need each other',
     'amqp=a:1?name=x,amqp=a:2?name=x': 'Two listeners',
   }))
     assert.throws(() => serving(wrong), new RegExp(says))
+})
+
+test('a listener can have another dialect than the others', () => {
+  const listeners = withDefaults(serving('amqp,stomp?dialect=activemq'), { dialect: 'rabbitmq' })
+  assert.equal(
+    listeners.map(({ dialect }) => dialect),
+    ['rabbitmq', 'activemq'],
+  )
 })
 
 test('every option of `up` can come from a variable, and a readable users file is a warning', async (tools) => {

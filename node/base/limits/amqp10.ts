@@ -17,6 +17,11 @@ export const amqp10Limits = {
   amqp10LinksMax: 100_000,
   /** The messages that a client may send on a link before it gets more credit. Memory has its own limits. */
   amqp10Credit: 1_000,
+  /**
+   * A link with a stream offset gets its first message this long after `attach`. RabbitMQ's client for Python passes
+   * messages that arrive together with `attach` to its handler, before the application has the consumer.
+   */
+  amqp10StreamStartMs: 50,
   /** The unsettled messages of a link to a topic without a durable subscription. Above this size, deliveries pause. */
   amqp10RetainedBytesMax: 32 * MiB,
   /** Clients are asked for a frame this often, and are disconnected after twice this time, as in ActiveMQ. */

@@ -55,7 +55,7 @@ interface Absence {
   readonly isMissed: boolean
 }
 
-const features = ['log-queues', 'barrier', 'reservations', 'forwarding'] as const
+const features = ['log-queues', 'barrier', 'reservations', 'forwarding', 'streams'] as const
 const tickMs = 1_000
 const lookMs = 50
 

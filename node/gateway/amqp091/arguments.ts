@@ -7,6 +7,7 @@ import type { OptionTable } from '../kit/option-table.ts'
 import { AmqpError } from './errors.ts'
 import type { Table } from './field-table.ts'
 import { queueArguments } from './options.ts'
+import { ageMsOf } from './streams.ts'
 
 /** The settings with which a client declared a queue. */
 export interface QueueSettings {
@@ -27,10 +28,11 @@ export const storedSettings = z.looseObject({
 const deliveryLimit = 20
 
 /** Released versions ignored these arguments, so programs may declare one queue with and without them. */
-const uncompared = ['x-dead-letter-strategy', 'x-consumer-timeout']
+const uncompared = ['x-dead-letter-strategy', 'x-consumer-timeout', 'x-max-age']
 
 /** Whether two declarations of a queue must agree on this argument. */
-export function isCompared(name: string): boolean {
+export function isCompared(name: string, isStream = false): boolean {
+  if (isStream && name === 'x-max-age') return true
   return queueArguments.find(name)?.treatment === 'honoured' && !uncompared.includes(name)
 }
 
@@ -58,6 +60,10 @@ export function checkArguments(given: Table, queue: string, scope: Scope): void 
 
 export function rulesOf(vhost: string, { autoDelete, arguments: given }: QueueSettings): Rules {
   const read = <Name extends keyof typeof queueArguments.rows>(name: Name) => queueArguments.read(given, name)
+  if (read('x-queue-type') === 'stream') {
+    const retention = { expiresMs: ageMsOf(given['x-max-age']), maxBytes: read('x-max-length-bytes') || undefined }
+    return { ...retention, isStream: true, maxReceives: 0, deadLetter: 'drop' }
+  }
   const isQuorum = read('x-queue-type') === 'quorum'
   const deliveries = read('x-delivery-limit') ?? (isQuorum ? deliveryLimit : -1)
   return {

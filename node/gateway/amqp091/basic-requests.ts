@@ -1,12 +1,18 @@
 /** Handles the `basic.*` methods that consume, get and settle messages. */
 
+import type { StreamStart } from '../../broker/consumer.ts'
 import { brokerErrors } from '../../broker/errors.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
 import { checkOptions } from './arguments.ts'
 import type { Channel } from './channel.ts'
 import { ackPatiently, type Settle, sourceOf } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
+import { refuseIfExact, requireStreamFor } from './invalid.ts'
+import type { Fields } from './methods.ts'
 import { consumerArguments } from './options.ts'
+import { replyTo, settingsOf, typeOf } from './queues.ts'
 import type { Requests } from './requests.ts'
+import { refuseStream, streamStartOf } from './streams.ts'
 
 export const basicRequests: Requests<'basic'> = {
   'basic.qos'(channel, { prefetchSize, prefetchCount, global }) {
@@ -24,7 +30,8 @@ export const basicRequests: Requests<'basic'> = {
     checkOptions(consumerArguments, given, `queue '${queue.name}'`, channel.session.scope)
     const priority = Number(consumerArguments.read(given, 'x-priority') ?? 0)
     const timeoutMs = consumerArguments.read(given, 'x-consumer-timeout')
-    await channel.consume({ tag, queue, noAck, isExclusive: exclusive, priority, timeoutMs }, nowait)
+    const from = checkConsumer(channel, queue, { noAck, arguments: given })
+    await channel.consume({ tag, queue, noAck, isExclusive: exclusive, priority, timeoutMs, from }, nowait)
   },
 
   async 'basic.cancel'(channel, { consumerTag, nowait }) {
@@ -34,6 +41,7 @@ export const basicRequests: Requests<'basic'> = {
 
   async 'basic.get'(channel, { queue: name, noAck }) {
     const queue = await channel.queue(name)
+    refuseStream(queue, 'basic.get')
     if (!noAck && !channel.session.budget.takesUnsettled())
       throw new AmqpError('PRECONDITION_FAILED', 'this connection has too many unacknowledged messages')
     await channel.publisher.stored()
@@ -63,6 +71,31 @@ export const basicRequests: Requests<'basic'> = {
   },
 
   'basic.recover-async': (channel, { requeue }) => recover(channel, requeue),
+}
+
+/** Checks that a consumer suits the type of its queue, and returns where it starts in a stream. Throws `AmqpError`. */
+function checkConsumer(
+  { session: { scope }, prefetch, sharedPrefetch, consumers }: Channel,
+  queue: BrokerQueue,
+  { noAck, arguments: given }: Pick<Fields<'basic.consume'>, 'noAck' | 'arguments'>,
+): StreamStart | undefined {
+  if (queue.name.startsWith(replyTo)) {
+    if (!noAck) refuseIfExact(scope, 'a consumer of direct replies that acknowledges')
+    if (consumers.values().some(({ source }) => source.name === queue.name))
+      refuseIfExact(scope, 'a second consumer of direct replies on a channel')
+  }
+  if (!queue.isStream) {
+    if (sharedPrefetch > 0 && typeOf(settingsOf(queue)) === 'quorum')
+      refuseIfExact(scope, 'a global prefetch limit for a quorum queue', 'NOT_IMPLEMENTED')
+    if (given['x-stream-offset'] === undefined) return undefined
+    refuseIfExact(scope, 'x-stream-offset for a queue that is not a stream')
+    return void requireStreamFor(scope, 'x-stream-offset')
+  }
+  if (noAck) refuseStream(queue, 'automatic acknowledgement')
+  if (prefetch === 0)
+    throw new AmqpError('PRECONDITION_FAILED', `consumer prefetch count is not set for stream queue '${queue.name}'`)
+  if (sharedPrefetch > 0) refuseStream(queue, 'global qos')
+  return streamStartOf(given['x-stream-offset'], scope.clock.now())
 }
 
 const putBack: Settle = (record) => record.nack()

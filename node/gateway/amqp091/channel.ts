@@ -31,7 +31,10 @@ interface Command {
   content: Content | undefined
 }
 
-type ConsumerOptions = Pick<ConsumerParts, 'tag' | 'queue' | 'noAck' | 'isExclusive' | 'priority' | 'timeoutMs'>
+type ConsumerOptions = Pick<
+  ConsumerParts,
+  'tag' | 'queue' | 'noAck' | 'isExclusive' | 'priority' | 'timeoutMs' | 'from'
+>
 type Request = (channel: Channel, fields: object) => Promise<void> | void
 
 const unconfirmed: SendOutcomes = { isConfirmed: false, onRouted: () => 0, onStored() {}, onFailed() {} }

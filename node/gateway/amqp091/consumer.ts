@@ -72,8 +72,8 @@ export class Consumer implements Sink {
 
   /** Registers the consumer with its queue. Deliveries begin only after `start`. Rejects with `BrokerError`. */
   async admit(): Promise<void> {
-    const { queue, isExclusive, priority } = this.#parts
-    this.#core = await queue.consume({ credit: this.#credit, isExclusive, priority }, this)
+    const { queue, isExclusive, priority, from } = this.#parts
+    this.#core = await queue.consume({ credit: this.#credit, isExclusive, priority, from }, this)
   }
 
   start(): void {

@@ -96,8 +96,7 @@ export class Deliveries {
   /** Sends a message to a consumer. */
   deliver(record: Delivery, consumer: Consumer): void {
     const { headers, value } = unpackContent(record)
-    const { attempt } = record
-    const properties = this.#propertiesOf(headers, attempt, consumer.source)
+    const properties = this.#propertiesOf(headers, record, consumer.source)
     const exchange = headers[routingHeaders.exchange]
     const routingKey = routingKeyOf(headers, consumer.source.name)
     let last = consumer.lastDelivery
@@ -119,7 +118,6 @@ export class Deliveries {
   /** Sends the reply to `basic.get`. */
   answer(record: Delivery, { source, noAck, messageCount }: Answer): void {
     const { headers, value } = unpackContent(record)
-    const { attempt } = record
     const exchange = headers[routingHeaders.exchange]
     const routingKey = routingKeyOf(headers, source.name)
     source.flow.add(noAck ? 'autoPolled' : 'polled')
@@ -130,11 +128,13 @@ export class Deliveries {
       routingKey,
       messageCount,
     })
-    this.#outbox.content(this.#channel, { properties: this.#propertiesOf(headers, attempt, source), body: value })
+    this.#outbox.content(this.#channel, { properties: this.#propertiesOf(headers, record, source), body: value })
   }
 
-  #propertiesOf(headers: Headers, attempt: number, { isQuorum }: Source): Buffer {
+  #propertiesOf(headers: Headers, { attempt, streamOffset }: Delivery, { isQuorum }: Source): Buffer {
     const properties = this.#properties.of(headers)
+    if (streamOffset !== undefined)
+      return changeProperties(properties, { headers: { 'x-stream-offset': BigInt(streamOffset) } })
     if (attempt === 1 || !isQuorum) return properties
     return changeProperties(properties, { headers: { 'x-delivery-count': attempt - 1 } })
   }

@@ -21,6 +21,7 @@ import { ByteReader, ByteWriter } from './bytes.ts'
 import { changeProperties } from './change.ts'
 import { readProperties, writeProperties } from './codec.ts'
 import { isDead, withDeaths } from './death.ts'
+import { AmqpError } from './errors.ts'
 import type { FieldValue } from './field-table.ts'
 import type { Properties } from './methods.ts'
 
@@ -70,6 +71,24 @@ function headersFor(exact: Buffer, properties: Properties): Headers {
   )
   headers[exactHeader] = exact.toString('base64')
   return headers
+}
+
+/** Returns the header that gives AMQP consumers exactly these properties. */
+export function exactHeaderOf(properties: Properties): Headers {
+  const to = new ByteWriter()
+  writeProperties(to, properties)
+  return { [exactHeader]: to.take().toString('base64') }
+}
+
+/** Returns the properties that an AMQP consumer would get with the record. */
+export function deliveredProperties(headers: Headers): Properties {
+  try {
+    return readProperties(new ByteReader(new PropertiesWriter().of(headers)))
+  } catch (error) {
+    // A sender of another protocol can put any text into the header.
+    if (!(error instanceof AmqpError)) throw error
+    return readProperties(new ByteReader(propertiesOf(headers)))
+  }
 }
 
 export function propertyOf(value: FieldValue): Property & { type: PropertyType } {

@@ -9,7 +9,7 @@ const lenient = <T>(shape: z.ZodType<T>) => shape.optional().catch(undefined)
 
 const storage = harmless("It tunes RabbitMQ's storage.")
 const placement = harmless('Grapevine balances the leaders itself.')
-const noStreams = 'It applies to streams, which Grapevine does not have.'
+export const noFilters = 'A consumer of a stream gets all its messages.'
 const threeVoters = 'A quorum queue has three voters.'
 const isUpToThree = (value: unknown) => Number(value) <= 3
 
@@ -39,11 +39,11 @@ export const queueArguments = new OptionTable(headingOf('Queue arguments'), {
   ...shared,
   'x-max-priority': honoured(count.max(255)),
   'x-single-active-consumer': honoured(z.boolean()),
-  'x-queue-type': honoured(z.enum(['classic', 'quorum']), '`stream` is refused.'),
+  'x-queue-type': honoured(z.enum(['classic', 'quorum', 'stream'])),
   'x-quorum-initial-group-size': unmet(threeVoters, isUpToThree),
   'x-quorum-target-group-size': unmet(threeVoters, isUpToThree),
-  'x-max-age': unmet(noStreams),
-  'x-initial-cluster-size': unmet(noStreams),
+  'x-max-age': honoured(z.unknown(), 'It is unmet unless the queue is a stream.'),
+  'x-initial-cluster-size': unmet('A stream has three replicas.', isUpToThree),
 })
 
 export const consumerArguments = new OptionTable(headingOf('Consumer arguments'), {
@@ -53,9 +53,9 @@ export const consumerArguments = new OptionTable(headingOf('Consumer arguments')
   ),
   'x-consumer-timeout': shared['x-consumer-timeout'],
   'x-cancel-on-ha-failover': harmless('RabbitMQ 4 has no mirrored queues.'),
-  'x-stream-offset': unmet(noStreams),
-  'x-stream-filter': unmet(noStreams),
-  'x-stream-match-unfiltered': unmet(noStreams),
+  'x-stream-offset': honoured(z.unknown(), '`last` is the newest message. It is unmet unless the queue is a stream.'),
+  'x-stream-filter': unmet(noFilters),
+  'x-stream-match-unfiltered': unmet(noFilters),
 })
 
 export const exchangeArguments = new OptionTable(headingOf('Exchange arguments'), {
@@ -77,8 +77,8 @@ export const policyKeys = new OptionTable(headingOf('Policy keys'), {
   'consumer-timeout': honoured(count),
   'alternate-exchange': honoured(z.string()),
   'target-group-size': refused(threeVoters, isUpToThree),
-  'max-age': refused(noStreams),
-  'initial-cluster-size': refused(noStreams),
+  'max-age': refused('Declare the stream with `x-max-age`.'),
+  'initial-cluster-size': refused('A stream has three replicas.'),
   'ha-mode': mirroring,
   'ha-params': mirroring,
   'ha-sync-mode': mirroring,
@@ -117,6 +117,7 @@ export const queryParameters = new OptionTable(headingOf('Query parameters of th
   page_size: honoured(whole.max(500)),
   name: honoured(z.string()),
   use_regex: honoured(lenient(flag)),
+  memory: honoured(lenient(flag)),
   'if-empty': honoured(flag),
   'if-unused': honoured(flag),
   pagination: harmless('`page` turns on the paging.'),

@@ -12,6 +12,7 @@ import { changeProperties } from './change.ts'
 import { AmqpError } from './errors.ts'
 import { provideExchange } from './exchanges.ts'
 import type { FieldValue } from './field-table.ts'
+import { lifeMsMax, refuseIfExact } from './invalid.ts'
 import { PropertiesReader, type ReadProperties } from './message.ts'
 import type { Fields, Properties } from './methods.ts'
 import type { Content } from './outbox.ts'
@@ -116,11 +117,14 @@ export class Publisher {
     const { CC, BCC } = properties.headers ?? {}
     const isChanged = BCC !== undefined || properties.replyTo === replyTo
     const read = isChanged ? this.#changedProperties(given) : given
+    const expiresMs = lifeOf(properties)
+    if (expiresMs !== undefined && expiresMs > lifeMsMax)
+      refuseIfExact(this.#parts.scope, 'an expiration above ten years')
     return {
       exchange: exchange === '' ? undefined : exchange,
       routes: (CC ?? BCC) === undefined ? [routingKey] : [...new Set([routingKey, ...keysIn(CC), ...keysIn(BCC)])],
       headers: read.headers,
-      expiresMs: lifeOf(properties),
+      expiresMs,
       rank: properties.priority ?? 0,
     }
   }

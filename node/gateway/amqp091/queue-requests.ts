@@ -3,9 +3,11 @@ import type { Declared } from '../../broker/queue-catalog.ts'
 import type { Channel } from './channel.ts'
 import { AmqpError, unlessMissing } from './errors.ts'
 import { bindOptionsOf } from './exchanges.ts'
+import { refuseIfExact } from './invalid.ts'
 import type { Fields } from './methods.ts'
-import { declareQueue, existingQueue, replyTo } from './queues.ts'
+import { declareQueue, existingQueue, replyTo, settingsOf, typeOf } from './queues.ts'
 import type { Requests } from './requests.ts'
+import { refuseStream } from './streams.ts'
 
 export const queueRequests: Requests<'queue'> = {
   async 'queue.declare'(channel, fields) {
@@ -40,6 +42,7 @@ export const queueRequests: Requests<'queue'> = {
 
   async 'queue.purge'(channel, { queue: name, nowait }) {
     const queue = await channel.queue(name)
+    refuseStream(queue, 'queue.purge')
     await channel.publisher.stored()
     const messageCount = await queue.purge(() => nowait || !channel.session.client.hasGivenUp)
     if (!nowait) channel.send('queue.purge-ok', { messageCount })
@@ -48,6 +51,8 @@ export const queueRequests: Requests<'queue'> = {
   async 'queue.delete'(channel, { queue: name, ifUnused, ifEmpty, nowait }) {
     const messageCount = await unlessMissing(async () => {
       const queue = await channel.queue(name)
+      if ((ifUnused || ifEmpty) && typeOf(settingsOf(queue)) === 'quorum')
+        refuseIfExact(channel.session.scope, 'deleting a quorum queue with if-unused or if-empty', 'NOT_IMPLEMENTED')
       await channel.publisher.stored()
       await channel.deliveries.settled()
       return queue.delete({ ifUnused, ifEmpty })
@@ -62,7 +67,9 @@ async function declare(channel: Channel, fields: Fields<'queue.declare'>): Promi
   if (passive) {
     // A direct reply-to queue is exclusive to the requester's connection, but any connection may declare it passively.
     // A responder can use a passive declaration to check whether the requester is still connected.
-    const queue = await (name.startsWith(`${replyTo}-`) ? existingQueue(scope, name) : channel.queue(name))
+    const queue = await (name.startsWith(replyTo) && name !== replyTo
+      ? existingQueue(scope, name)
+      : channel.queue(name))
     queue.touch()
     return { queue, isNew: false }
   }

@@ -15,6 +15,8 @@ import {
   withBigInts,
 } from './arguments.ts'
 import { AmqpError, lockedError } from './errors.ts'
+import { checkQueueType } from './invalid.ts'
+import { queueArguments } from './options.ts'
 
 const protocol = 'amqp'
 const serverNamePrefix = 'amq.gen-'
@@ -34,6 +36,10 @@ export function settingsOf(queue: BrokerQueue): QueueSettings | undefined {
   return jsonOf(queue.settings(protocol), storedSettings)
 }
 
+export function typeOf(settings: QueueSettings | undefined): 'classic' | 'quorum' | 'stream' {
+  return queueArguments.read(settings?.arguments ?? {}, 'x-queue-type') ?? 'classic'
+}
+
 /** Finds a queue. Rejects with `AmqpError` if it does not exist. */
 export async function existingQueue({ queues, namespace }: Scope, name: string): Promise<BrokerQueue> {
   const queue = await queues.find(name)
@@ -41,14 +47,23 @@ export async function existingQueue({ queues, namespace }: Scope, name: string):
   return queue
 }
 
-/** Creates the queue if it does not exist. Rejects with `AmqpError` if it exists with different settings. */
-export async function declareQueue(scope: Scope, name: string, asked: QueueSettings): Promise<Declared> {
+/**
+ * Creates the queue if it does not exist. A generated name begins with `prefix`. Rejects with `AmqpError` if the queue
+ * exists with different settings.
+ */
+export async function declareQueue(
+  scope: Scope,
+  name: string,
+  asked: QueueSettings,
+  prefix = serverNamePrefix,
+): Promise<Declared> {
   checkArguments(asked.arguments, name, scope)
   const settings = await withDefaultType(scope, name, asked)
+  checkQueueType(scope, name, settings)
   const declaration = declarationOf(scope, name, settings)
   if (name === '' && declaration.kind !== 'durable')
-    return { queue: await scope.queues.generate(serverNamePrefix, declaration), isNew: true }
-  const declared = await scope.queues.declare(name || `${serverNamePrefix}${crypto.randomUUID()}`, declaration)
+    return { queue: await scope.queues.generate(prefix, declaration), isNew: true }
+  const declared = await scope.queues.declare(name || `${prefix}${crypto.randomUUID()}`, declaration)
   if (declared.isNew) return declared
   await checkSame(declared.queue, settings, scope.namespace)
   const given = givenRulesOf(scope.namespace, settings)
@@ -74,9 +89,9 @@ export async function withDefaultType(scope: Scope, name: string, asked: QueueSe
 }
 
 /** Creates the queue that receives a client's replies in RabbitMQ's direct reply-to. The client never declares it. */
-export function createReplies(scope: Scope): Promise<BrokerQueue> {
+export function createReplies(scope: Scope, separator: '-' | '.g-' = '-'): Promise<BrokerQueue> {
   const settings = { durable: false, exclusive: true, autoDelete: false, arguments: {} }
-  return scope.queues.generate(`${replyTo}-`, declarationOf(scope, '', settings), { needsRight: false })
+  return scope.queues.generate(replyTo + separator, declarationOf(scope, '', settings), { needsRight: false })
 }
 
 /**
@@ -99,6 +114,7 @@ function declarationOf({ namespace, clock }: Scope, name: string, settings: Queu
     kind: kindOf(name, settings, rules),
     rules,
     protocol,
+    ...(rules.isStream && { engine: 'log' }),
     isStrict: settings.arguments['x-queue-type'] === 'quorum',
     // Peers of version 0.1.0 need `createdMs` to distinguish this queue from an earlier queue with the same name.
     settings: { ...JSON.parse(JSON.stringify(settings, withBigInts)), createdMs: Math.floor(clock.now()) },
@@ -123,6 +139,7 @@ export async function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost:
   }
   if (has === undefined) {
     const isQuorum = asked.arguments['x-queue-type'] === 'quorum'
+    if (asked.arguments['x-queue-type'] === 'stream') throw refuse('x-queue-type', 'stream', 'classic')
     if (isQuorum && (await queue.isDefinedAsClassic())) throw refuse('x-queue-type', 'quorum', 'classic')
     return
   }
@@ -130,7 +147,7 @@ export async function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost:
   if (has.autoDelete !== asked.autoDelete) throw refuse('auto_delete', asked.autoDelete, has.autoDelete)
   const defaults: QueueSettings['arguments'] = { 'x-queue-type': 'classic' }
   for (const argument of new Set([...Object.keys(has.arguments), ...Object.keys(asked.arguments)])) {
-    if (!isCompared(argument)) continue
+    if (!isCompared(argument, queue.isStream)) continue
     const [received, current] = [asked, has].map((settings) => settings.arguments[argument] ?? defaults[argument])
     if (received !== current) throw refuse(argument, received, current)
   }

@@ -1,12 +1,13 @@
 import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
+import { type DialectOptions, dialectIn } from '../kit/dialect.ts'
 import { Listener } from '../kit/listener.ts'
 import { EitherVersion } from './either-version.ts'
 import { adoptQueues } from './queues.ts'
 
 /** The options of `serveAmqp()`. */
-export interface AmqpOptions extends Partial<AccessOptions> {
+export interface AmqpOptions extends Partial<AccessOptions>, DialectOptions {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
@@ -33,6 +34,7 @@ export async function serveAmqp(options: AmqpOptions): Promise<AmqpServer> {
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
 export async function openAmqp(options: AmqpOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:5672' } = options
+  const dialect = dialectIn(options)
   const broker = brokerOf(peer, 'amqp')
   const access = await Access.openWithTls('AMQP', { ...options, listen, tokenKey: undefined }, broker)
   adoptQueues(broker)
@@ -40,7 +42,7 @@ export async function openAmqp(options: AmqpOptions): Promise<{ listener: Listen
     protocol: 'amqp',
     broker,
     access,
-    converse: (client) => new EitherVersion({ client, broker, logins: access.logins }),
+    converse: (client) => new EitherVersion({ client, broker, logins: access.logins, dialect }),
   })
   return { listener, close: () => listener.close() }
 }

@@ -1,5 +1,6 @@
 /**
- * An AMQP 1.0 connection that behaves like ActiveMQ's. This file has the protocol headers, `open` and `close`.
+ * An AMQP 1.0 connection that behaves like ActiveMQ's, or with `rabbit/` like RabbitMQ's. This file has the
+ * protocol headers, `open` and `close`.
  *
  * `frames.ts`, `composites.ts`, `decode.ts` and `encode.ts` are the codec. `container.ts` owns the sessions, and each
  * session owns its links, which call a `JmsClient`. The port is that of `../amqp091`. See docs/protocols/amqp10.md.
@@ -14,16 +15,21 @@ import { namespaceOfHost } from '../kit/host.ts'
 import type { ConversationParts } from '../kit/listener.ts'
 import type { Login } from '../kit/login.ts'
 import { Steps } from '../kit/steps.ts'
+import { requireVhost } from '../rabbitmq/addresses.ts'
+import { rabbitVersion } from '../rabbitmq/objects.ts'
 import { errorValueOf, type Fields } from './composites.ts'
 import { Container } from './container.ts'
 import { AmqpError } from './errors.ts'
 import { type Frame, FrameReader, FrameWriter, frameIn, protocolHeaders } from './frames.ts'
+import { RabbitDialect } from './rabbit/dialect.ts'
 import { Sasl } from './sasl.ts'
 import { entriesIn, symbol, symbolMap, textIn } from './values.ts'
 
 const soleConnection = 'sole-connection-for-container'
 const offered = ['ANONYMOUS-RELAY', 'DELAYED_DELIVERY', 'SHARED-SUBS', soleConnection]
 const properties = { product: 'Grapevine', version, 'queue-prefix': 'queue://', 'topic-prefix': 'topic://' }
+/** RabbitMQ's clients refuse any other product. */
+const rabbitProperties = { product: 'RabbitMQ', version: rabbitVersion, information: `Grapevine ${version}` }
 
 export class Connection implements Conversation {
   readonly #parts: ConversationParts
@@ -121,20 +127,22 @@ export class Connection implements Conversation {
   }
 
   async #open(fields: Fields<'open'>, login: Login): Promise<void> {
-    const { client, broker, logins } = this.#parts
+    const { client, broker, logins, dialect } = this.#parts
     const { containerId = '', hostname, maxFrameSize, idleTimeOut, desired = [] } = fields
     const writer = this.#writer
     writer.frameBytesMax = Math.max(512, Math.min(maxFrameSize || Number.POSITIVE_INFINITY, limits.amqp10FrameBytesMax))
     const namespace = namespaceOfHost(hostname)
     this.#about = { namespace, client: textsIn(fields) }
     client.served.identify(nameOf(this.#about.client), logins.isOpen ? undefined : login.user.name)
-    const jms = openJmsClient({ broker, connection: client, login, namespace })
-    const container = new Container({ client, jms, writer, containerId, fail: (error) => this.#fail(error) })
+    const jms = openJmsClient({ broker, connection: client, login, namespace, dialect })
+    const rabbit = dialect === 'rabbitmq' ? new RabbitDialect(broker, jms.scope, login) : undefined
+    const container = new Container({ client, jms, rabbit, writer, containerId, fail: (error) => this.#fail(error) })
     this.#container = container
     const ms = Math.min(Math.max(idleTimeOut || limits.amqp10IdleMs, limits.amqp10HeartbeatMinMs), limits.amqp10IdleMs)
     const send = () => idleTimeOut && this.#state === 'opened' && writer.heartbeat()
     client.open(login, { ms, silenceMs: 2 * limits.amqp10IdleMs, send })
     await broker.checkConnectionQuota(namespace)
+    if (rabbit !== undefined) await requireVhost(broker, namespace)
     // Other clients may use one container id for several connections, until they make a durable subscription.
     if (desired.includes(soleConnection)) await container.claim()
     if (this.#state !== 'open') return
@@ -143,13 +151,15 @@ export class Connection implements Conversation {
   }
 
   #sendOpen(isRefused: boolean): void {
+    const isRabbit = this.#parts.dialect === 'rabbitmq'
+    const about = isRabbit ? { ...rabbitProperties, node: this.#parts.broker.endpoints.me } : properties
     this.#writer.frame(0, 'open', {
       containerId: 'grapevine',
       maxFrameSize: limits.amqp10FrameBytesMax,
       channelMax: limits.amqp10SessionsMax - 1,
       idleTimeOut: limits.amqp10IdleMs,
-      offered,
-      properties: symbolMap({ ...properties, 'amqp:connection-establishment-failed': isRefused || undefined }),
+      offered: isRabbit ? ['LINK_PAIR_V1_0', 'ANONYMOUS-RELAY'] : offered,
+      properties: symbolMap({ ...about, 'amqp:connection-establishment-failed': isRefused || undefined }),
     })
   }
 
@@ -165,7 +175,9 @@ export class Connection implements Conversation {
     if (state === 'closed') return
     this.#state = 'closed'
     // A `close` must follow an `open`, even if the peer refuses the connection.
-    if (state === 'open') this.#sendOpen(true)
+    // RabbitMQ sends neither, and its client for Python would take them for a reason to reconnect without end.
+    const isAnswered = state === 'opened' || (state === 'open' && this.#parts.dialect !== 'rabbitmq')
+    if (isAnswered && state === 'open') this.#sendOpen(true)
     const isTaken = error instanceof JmsError && error.reason === 'client-id-in-use'
     const value = isTaken
       ? errorValueOf(
@@ -174,7 +186,7 @@ export class Connection implements Conversation {
         )
       : errorValueOf(error)
     this.#container?.close('failed').catch(this.#parts.client.clock.tasks.reporting('close a connection'))
-    if (state === 'open' || state === 'opened') this.#writer.frame(0, 'close', { error: value })
+    if (isAnswered) this.#writer.frame(0, 'close', { error: value })
     this.#parts.client.end()
   }
 }

@@ -8,6 +8,7 @@ import type { Fields } from './composites.ts'
 import { AmqpError } from './errors.ts'
 import type { Frame, FrameWriter } from './frames.ts'
 import type { ConnectionState } from './link.ts'
+import type { RabbitDialect } from './rabbit/dialect.ts'
 import { confirmed, Session } from './session.ts'
 import { SessionOutput } from './session-output.ts'
 import { Transactions } from './transactions.ts'
@@ -15,6 +16,7 @@ import { Transactions } from './transactions.ts'
 export interface ContainerParts {
   readonly client: ClientConnection
   readonly jms: JmsClient
+  readonly rabbit: RabbitDialect | undefined
   readonly writer: FrameWriter
   readonly containerId: string
   fail(error: unknown): void
@@ -24,6 +26,7 @@ export class Container implements ConnectionState {
   readonly #parts: ContainerParts
   readonly client: ClientConnection
   readonly jms: JmsClient
+  readonly rabbit: RabbitDialect | undefined
   readonly transactions: Transactions
   /** By the client's channel. The peer uses the same number for its own end of the session. */
   readonly sessions = new Map<number, Session>()
@@ -35,6 +38,7 @@ export class Container implements ConnectionState {
     this.#parts = parts
     this.client = parts.client
     this.jms = parts.jms
+    this.rabbit = parts.rabbit
     this.transactions = new Transactions(parts.jms, parts.fail)
   }
 

@@ -14,14 +14,22 @@ export function bytesOf(...values: Value[]): Buffer {
 }
 
 export function symbolArray(names: readonly string[]): Value {
+  return textArray(names, shortCodes.symbol, names.map(symbol))
+}
+
+export function stringArray(texts: readonly string[]): Value {
+  return textArray(texts, shortCodes.string, texts)
+}
+
+function textArray(names: readonly string[], shortCode: number, value: readonly Value[]): Value {
   const to = new ByteWriter()
   to.octet(0xf0)
   to.sized(() => {
     to.long(names.length)
-    to.octet(0xb3)
+    to.octet(shortCode + 0x10)
     for (const name of names) to.longstr(Buffer.from(name))
   })
-  return { type: 'array', value: names.map(symbol), encoded: to.take() }
+  return { type: 'array', value, encoded: to.take() }
 }
 
 export function writeDescriptor(to: ByteWriter, descriptor: Descriptor): void {

@@ -1,12 +1,15 @@
 /** A link on which the client sends: messages to a destination, or requests to the transaction coordinator. */
 import { limits } from '../../base/limits.ts'
 import { type Destination, textOf } from '../jms/destination.ts'
+import { Unroutable } from '../jms/errors.ts'
 import { PartialBytes } from '../kit/partial.ts'
 import { composite, compositeIn, errorValueOf, type Fields, fieldsIn } from './composites.ts'
 import { AmqpError } from './errors.ts'
 import { overBudget } from './frames.ts'
 import { messageIn } from './incoming-message.ts'
 import { Link } from './link.ts'
+import { managementAddress, type Terminus } from './rabbit/dialect.ts'
+import { paired } from './rabbit/reply-link.ts'
 import { accepted } from './session-output.ts'
 import type { Value } from './values.ts'
 
@@ -23,6 +26,9 @@ interface Arrival {
 export class IncomingLink extends Link {
   /** Undefined if each message names its own destination. */
   #target: Destination | 'coordinator' | undefined
+  /** In RabbitMQ's dialect, this replaces a destination in `#target`. */
+  #terminus: Terminus | 'management' | undefined
+  #name: string | undefined
   #deliveryCount = 0
   #credit = 0
   /** The delivery whose last frame has not arrived yet. */
@@ -58,17 +64,29 @@ export class IncomingLink extends Link {
     if (!aborted) this.#answer(arrival, bytes).catch((error) => this.parts.connection.fail(error))
   }
 
-  protected async open({ target, initialDeliveryCount = 0 }: Fields<'attach'>): Promise<Fields<'attach'>> {
+  protected async open({ name, target, initialDeliveryCount = 0 }: Fields<'attach'>): Promise<Fields<'attach'>> {
+    const { rabbit, jms } = this.parts.connection
+    this.#name = name
     this.#deliveryCount = initialDeliveryCount
     const asked = compositeIn(target)
     const common = { receiverSettleMode: 0, maxMessageSize: limits.amqp10MessageBytesMax }
     if (asked?.name === 'coordinator') {
+      if (rabbit !== undefined && !jms.unmet.tolerateInvalid('RabbitMQ', 'a transaction in AMQP 1.0'))
+        throw new AmqpError('amqp:not-implemented', 'RabbitMQ has no transactions in AMQP 1.0')
       this.#target = 'coordinator'
       return { ...common, target: composite('coordinator', { capabilities: transactionCapabilities }) }
     }
     const fields = asked?.name === 'target' ? asked.fields : {}
+    if (rabbit !== undefined && fields.address === managementAddress) {
+      this.#terminus = 'management'
+      return { ...common, properties: paired }
+    }
+    if (rabbit !== undefined) {
+      this.#terminus = await this.terminusOf(rabbit, fields)
+      return { ...common, target: composite('target', { ...fields, address: this.#terminus.text }) }
+    }
     const destination = await this.destinationOf(fields)
-    if (destination !== undefined) await this.parts.connection.jms.prepare(destination)
+    if (destination !== undefined) await jms.prepare(destination)
     this.#target = destination
     const address = fields.dynamic && destination ? textOf(destination) : fields.address
     return { ...common, target: composite('target', { ...fields, address }) }
@@ -102,23 +120,33 @@ export class IncomingLink extends Link {
       outcome = this.#target === 'coordinator' ? await connection.transactions.execute(bytes, this) : accepted
       if (this.#target !== 'coordinator') await this.#send(arrival, bytes, this.#target)
     } catch (error) {
-      connection.transactions.find(txnId)?.fail(error)
-      // The client expects no answer to a settled message, so only closing the link can tell it of the failure.
-      if (arrival.isSettled) this.fail(error)
-      outcome = composite('rejected', { error: errorValueOf(error) })
+      outcome = error instanceof Unroutable ? composite('released', {}) : this.#refuse(arrival, error)
     }
     if (arrival.isSettled || this.isDetached) return
     output.settle(id, txnId === undefined ? outcome : composite('transactional-state', { txnId, outcome }))
   }
 
-  #send({ format, txnId, isSettled }: Arrival, bytes: Buffer, target: Destination | undefined): Promise<void> {
-    const { client, jms, transactions } = this.parts.connection
+  #refuse({ txnId, isSettled }: Arrival, error: unknown): Value {
+    this.parts.connection.transactions.find(txnId)?.fail(error)
+    // The client expects no answer to a settled message, so only closing the link can tell it of the failure.
+    if (isSettled) this.fail(error)
+    return composite('rejected', { error: errorValueOf(error) })
+  }
+
+  #send({ format, txnId, isSettled }: Arrival, bytes: Buffer, target: Destination | undefined): Promise<void> | void {
+    const { client, jms, transactions, rabbit } = this.parts.connection
     if (format !== 0) throw new AmqpError('amqp:not-implemented', `the message format ${format} is not supported`)
+    const sender = () => (txnId === undefined ? jms : transactions.get(txnId))
+    if (rabbit !== undefined && this.#terminus === 'management')
+      return this.parts.manage(rabbit, this.#name, Buffer.from(bytes))
+    if (rabbit !== undefined)
+      return sender().send(...rabbit.sendOf(bytes, this.#terminus as Terminus), { isAwaited: !isSettled })
     const { message, to } = messageIn(bytes, client.clock.now())
+    if (target === undefined) this.checkAddress(to?.name)
     const destination = target ?? to
     if (destination === undefined)
       throw new AmqpError('amqp:precondition-failed', 'a message on a link without an address needs the field to')
-    return (txnId === undefined ? jms : transactions.get(txnId)).send(destination, message, { isAwaited: !isSettled })
+    return sender().send(destination, message, { isAwaited: !isSettled })
   }
 }
 

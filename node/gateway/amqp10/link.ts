@@ -5,14 +5,19 @@ import { type Destination, type DestinationKind, destinationOf } from '../jms/de
 import { jmsErrors } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
 import type { ClientConnection } from '../kit/connection.ts'
+import { needsDialect } from '../kit/dialect.ts'
 import { errorValueOf, type Fields } from './composites.ts'
 import type { Deliveries } from './deliveries.ts'
+import { AmqpError } from './errors.ts'
+import type { RabbitDialect, Terminus } from './rabbit/dialect.ts'
 import type { SessionOutput } from './session-output.ts'
 import type { Transactions } from './transactions.ts'
 
 export interface ConnectionState {
   readonly client: ClientConnection
   readonly jms: JmsClient
+  /** Set in RabbitMQ's dialect. */
+  readonly rabbit: RabbitDialect | undefined
   readonly transactions: Transactions
   /** False once the connection is ending. */
   readonly isOpen: boolean
@@ -28,6 +33,8 @@ export interface LinkParts {
   readonly output: SessionOutput
   readonly deliveries: Deliveries
   readonly handle: number
+  /** Passes a management request to the session's link for replies. Throws `AmqpError` if there is none. */
+  manage(rabbit: RabbitDialect, linkName: string | undefined, request: Buffer): void
 }
 
 /**
@@ -49,6 +56,7 @@ export abstract class Link {
   isDetached = false
   /** The temporary destination that this link has created, and that ends with the link. */
   #dynamic: Destination | undefined
+  #terminus: Terminus | undefined
 
   constructor(parts: LinkParts) {
     this.parts = parts
@@ -82,6 +90,7 @@ export abstract class Link {
     if (this.isDetached) return
     this.isDetached = true
     await this.release(ending)
+    await this.#terminus?.dynamic?.delete().catch(expecting(...jmsErrors))
     // If the destination still has a consumer, it lasts until the connection closes.
     if (this.#dynamic !== undefined)
       await this.parts.connection.jms.delete(this.#dynamic).catch(expecting(...jmsErrors))
@@ -94,11 +103,24 @@ export abstract class Link {
   protected abstract start(): void
   protected abstract release(ending: Ending): Promise<void> | void
 
+  protected async terminusOf(rabbit: RabbitDialect, fields: Fields<'target'>): Promise<Terminus> {
+    this.#terminus = await rabbit.open(fields)
+    return this.#terminus
+  }
+
+  /** Reports an address of RabbitMQ on a listener without that dialect. Throws `AmqpError` with `--strict`. */
+  protected checkAddress(address = ''): void {
+    const form = /^\/(?:management$|(?:queues?|exchanges?|topic|amq\/queue)\/)/.exec(address)?.[0]
+    if (form !== undefined && !this.parts.connection.jms.unmet.tolerate('AMQP 1.0', `address ${form}`, needsDialect))
+      throw new AmqpError('amqp:not-found', `${form} is one of RabbitMQ's addresses. ${needsDialect}`)
+  }
+
   /** Returns the destination of a source or target, and creates it if the terminus is dynamic. */
   protected async destinationOf(terminus: Fields<'target'>): Promise<Destination | undefined> {
     const { address, dynamic, capabilities = [] } = terminus
     const name = capabilities.find((each) => Object.hasOwn(capabilityKinds, each))
     const kind = name === undefined ? undefined : capabilityKinds[name]
+    this.checkAddress(address)
     if (!dynamic) return address ? destinationOf(address, kind) : undefined
     this.#dynamic = await this.parts.connection.jms.createTemporary(
       kind?.endsWith('topic') ? 'temp-topic' : 'temp-queue',

@@ -1,4 +1,5 @@
 /** A link on which the client receives the messages of a subscription, as far as its credit allows. */
+import { limits } from '../../base/limits.ts'
 import { isTopic, partsOf, textOf } from '../jms/destination.ts'
 import type { JmsDelivery, JmsSink, JmsSubscription, NamedSubscription } from '../jms/types.ts'
 import { composite, compositeIn, type Fields, fieldsIn } from './composites.ts'
@@ -7,9 +8,10 @@ import { AmqpError } from './errors.ts'
 import { type Ending, Link } from './link.ts'
 import { checkOptions, deliveryOptions, linkOptions } from './options.ts'
 import { messageParts } from './outgoing-message.ts'
+import { rabbitMessageParts } from './rabbit/message.ts'
 import { Retained } from './retained.ts'
 import { sourceOf, subscriptionNameOf, type Wanted, wantedBy } from './source.ts'
-import { entriesIn } from './values.ts'
+import { entriesIn, numberIn } from './values.ts'
 
 const settledMode = 1
 
@@ -20,6 +22,8 @@ export class OutgoingLink extends Link implements JmsSink {
   #durable: NamedSubscription | undefined
   #retained: Retained | undefined
   #isPresettled = false
+  /** True until a link with a stream offset has waited for `limits.amqp10StreamStartMs`. */
+  #startsLate = false
   #messageBytesMax = Number.POSITIVE_INFINITY
   #deliveryCount = 0
   #credit = 0
@@ -47,7 +51,7 @@ export class OutgoingLink extends Link implements JmsSink {
 
   resume(): void {
     const [subscription, drain] = [this.#subscription, this.#drain]
-    if (this.isDetached || subscription === undefined) return
+    if (this.isDetached || subscription === undefined || this.#startsLate) return
     this.#sendReturned()
     subscription.resume()
     if (!drain?.isWaitingForRoom) return
@@ -93,7 +97,8 @@ export class OutgoingLink extends Link implements JmsSink {
 
   #send(delivery: JmsDelivery): void {
     const { connection, output, deliveries, handle } = this.parts
-    const parts = messageParts(delivery, connection.client.clock.now())
+    const { rabbit, client } = connection
+    const parts = rabbit ? rabbitMessageParts(rabbit.scope, delivery) : messageParts(delivery, client.clock.now())
     if (parts.reduce((sum, part) => sum + part.length, 0) > this.#messageBytesMax) {
       delivery.held.returnUnused()
       this.fail(new AmqpError('amqp:link:message-size-exceeded', 'a message is larger than the link accepts'))
@@ -115,9 +120,7 @@ export class OutgoingLink extends Link implements JmsSink {
   protected async open(asked: Fields<'attach'>): Promise<Fields<'attach'>> {
     const { connection } = this.parts
     const given = fieldsIn('source', asked.source)
-    const [wanted, source] = await (given === undefined
-      ? this.#findDurable(asked)
-      : this.#read(given, asked.name ?? ''))
+    const [wanted, source] = await this.#sourceOf(given, asked)
     if (isTopic(wanted.destination)) checkOptions(linkOptions, { ...asked, ...given }, connection.jms)
     if (wanted.named !== undefined && !wanted.named.isGlobal) await connection.claim()
     this.#isPresettled = asked.senderSettleMode === settledMode
@@ -136,7 +139,12 @@ export class OutgoingLink extends Link implements JmsSink {
   }
 
   protected start(): void {
-    this.#subscription?.start()
+    if (!this.#startsLate) return void this.#subscription?.start()
+    this.parts.connection.client.clock.after(limits.amqp10StreamStartMs, () => {
+      this.#startsLate = false
+      this.#subscription?.start()
+      this.resume()
+    })
   }
 
   protected async release(ending: Ending): Promise<void> {
@@ -151,6 +159,20 @@ export class OutgoingLink extends Link implements JmsSink {
     this.#retained?.close()
     await closed
     if (ending === 'closed' && this.#durable !== undefined) await connection.jms.unsubscribe(this.#durable)
+  }
+
+  async #sourceOf(given: Fields<'source'> | undefined, asked: Fields<'attach'>): Promise<[Wanted, Fields<'source'>]> {
+    const { rabbit } = this.parts.connection
+    if (rabbit === undefined)
+      return given === undefined ? this.#findDurable(asked) : this.#read(given, asked.name ?? '')
+    const terminus = await this.terminusOf(rabbit, given ?? {})
+    const { filter, ...wanted } = rabbit.sourceOf(terminus, given?.filter)
+    this.#startsLate = filter !== null
+    const more = { priority: numberIn(entriesIn(asked.properties).get('rabbitmq:priority')) }
+    return [
+      { ...wanted, more },
+      { ...given, filter, address: terminus.text, distributionMode: undefined },
+    ]
   }
 
   async #read(given: Fields<'source'>, linkName: string): Promise<[Wanted, Fields<'source'>]> {

@@ -103,7 +103,7 @@ function sectionsOf({ message, destination }: JmsDelivery): Value[] {
   ]
 }
 
-function bodyParts({ kind, body, native = {} }: JmsMessage): Uint8Array[] {
+export function bodyParts({ kind, body, native = {} }: JmsMessage): Uint8Array[] {
   const original = decoded(native[nativeHeaders.body])
   if (original !== undefined) return [original]
   const form = native[nativeHeaders.form] ?? usualForms[kind]

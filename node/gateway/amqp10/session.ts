@@ -3,12 +3,14 @@
 import { waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { jmsErrors } from '../jms/errors.ts'
-import { type Composite, errorValueOf, type Fields } from './composites.ts'
+import { type Composite, errorValueOf, type Fields, fieldsIn } from './composites.ts'
 import { Deliveries } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
 import { IncomingLink } from './incoming-link.ts'
-import type { ConnectionState, Ending, Link } from './link.ts'
+import type { ConnectionState, Ending, Link, LinkParts } from './link.ts'
 import { OutgoingLink } from './outgoing-link.ts'
+import { managementAddress } from './rabbit/dialect.ts'
+import { ReplyLink } from './rabbit/reply-link.ts'
 import type { SessionOutput } from './session-output.ts'
 
 /** Waits until the client's sends and settlements are stored, so that their confirmations precede a goodbye. */
@@ -43,7 +45,8 @@ export class Session {
   }
 
   resume(): void {
-    for (const link of this.#links.values()) if (link instanceof OutgoingLink) link.resume()
+    for (const link of this.#links.values())
+      if (link instanceof OutgoingLink || link instanceof ReplyLink) link.resume()
   }
 
   /** Ends all links. Never rejects. With `detached`, the client has asked for this and gets an answer. */
@@ -69,11 +72,20 @@ export class Session {
         'amqp:resource-limit-exceeded',
         `a connection can have at most ${limits.amqp10LinksMax} links`,
       )
-    const parts = { connection, output: this.#output, deliveries: this.#deliveries, handle }
-    const link = isReceiver ? new OutgoingLink(parts) : new IncomingLink(parts)
+    const parts = { connection, output: this.#output, deliveries: this.#deliveries, handle, manage: this.#manage }
+    const isForReplies =
+      connection.rabbit !== undefined && fieldsIn('source', fields.source)?.address === managementAddress
+    const link = isReceiver ? new (isForReplies ? ReplyLink : OutgoingLink)(parts) : new IncomingLink(parts)
     this.#links.set(handle, link)
     connection.linkCount++
     return link.attach(fields)
+  }
+
+  readonly #manage: LinkParts['manage'] = (rabbit, name, request) => {
+    const all = [...this.#links.values()].filter((link) => link instanceof ReplyLink).filter((link) => !link.isDetached)
+    const link = all.find((each) => each.name === name) ?? all[0]
+    if (link === undefined) throw new AmqpError('amqp:precondition-failed', 'the session has no link for the reply')
+    link.answer(rabbit, request)
   }
 
   async #detach({ handle = -1, closed = false }: Fields<'detach'>): Promise<void> {
@@ -83,6 +95,8 @@ export class Session {
     // The peer has detached first, so this frame is the client's answer.
     if (link.isDetached) return
     const error = await link.end(closed ? 'closed' : 'detached').then(() => undefined, errorValueOf)
+    // RabbitMQ's clients expect other connections to see the effect of their outcomes once the link has ended.
+    if (this.#connection.rabbit !== undefined) await confirmed(this.#connection)
     this.#output.frame('detach', { handle, closed, error })
   }
 

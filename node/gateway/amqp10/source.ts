@@ -4,7 +4,10 @@ import type { NamedSubscription, SubscribeOptions } from '../jms/types.ts'
 import type { Fields } from './composites.ts'
 import { type Descriptor, described, entriesIn, isTyped, symbolMap, textIn, type Value } from './values.ts'
 
-export type Wanted = Pick<SubscribeOptions, 'destination' | 'selector' | 'noLocal' | 'named' | 'isBrowser'>
+export type Wanted = Pick<
+  SubscribeOptions,
+  'destination' | 'selector' | 'noLocal' | 'named' | 'isBrowser' | 'from' | 'more'
+>
 
 const selectorFilter: readonly Descriptor[] = [0x468c_0000_0004, 'apache.org:selector-filter:string']
 const noLocalFilter: readonly Descriptor[] = [0x468c_0000_0003, 'apache.org:no-local-filter:list']

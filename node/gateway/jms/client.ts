@@ -11,6 +11,7 @@ import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
+import type { Dialect } from '../kit/dialect.ts'
 import type { Login } from '../kit/login.ts'
 import { Pending } from '../kit/pending.ts'
 import { type Destination, partsOf, textOf } from './destination.ts'
@@ -39,6 +40,7 @@ export interface JmsClientOptions {
   connection: ClientConnection
   login: Login
   namespace: string
+  dialect?: Dialect | undefined
 }
 
 type Name = Pick<NamedSubscription, 'name' | 'isGlobal'>
@@ -73,8 +75,9 @@ class Client implements JmsClient {
   readonly #pending: Pending
   #closing: Promise<void> | undefined
 
-  constructor({ broker, connection, login, namespace }: JmsClientOptions) {
-    const user = withOwnRights(login.user)
+  constructor({ broker, connection, login, namespace, dialect }: JmsClientOptions) {
+    const isRabbit = dialect === 'rabbitmq'
+    const user = isRabbit ? login.user : withOwnRights(login.user)
     const scope = broker.enter(user, namespace)
     const destinations = new Destinations(scope, user)
     const named = new NamedSubscriptions(scope, destinations)
@@ -85,7 +88,7 @@ class Client implements JmsClient {
       budget,
       pending: this.#pending,
       redeliveries: Redeliveries.of(broker),
-      provideDeadLetters: () => destinations.provideDeadLetters(),
+      provideDeadLetters: () => (isRabbit ? undefined : destinations.provideDeadLetters()),
     })
     const id = broker.randomId()
     let ids = 0
@@ -103,6 +106,10 @@ class Client implements JmsClient {
 
   get unmet(): Scope['unmet'] {
     return this.#scope.unmet
+  }
+
+  get scope(): Scope {
+    return this.#scope
   }
 
   claim(clientId: string): Promise<void> {

@@ -1,5 +1,6 @@
 /** ActiveMQ's destinations: their four kinds, and the composites, wildcards and options that their names can have. */
 import { limits } from '../../base/limits.ts'
+import type { BrokerQueue } from '../../broker/queue.ts'
 import { JmsError } from './errors.ts'
 
 export type DestinationKind = 'queue' | 'topic' | 'temp-queue' | 'temp-topic'
@@ -7,6 +8,20 @@ export type DestinationKind = 'queue' | 'topic' | 'temp-queue' | 'temp-topic'
 export interface Destination {
   readonly kind: DestinationKind
   readonly name: string
+  /** Set in RabbitMQ's dialect. `name` is then the client's address, and none of ActiveMQ's rules for names apply. */
+  readonly route?: Route
+}
+
+export interface Route {
+  /** Without an exchange, `key` is the name of a queue. */
+  readonly exchange: string | undefined
+  readonly key: string
+  /** If true, a send that reaches no queue fails with `Unroutable`. */
+  readonly isMandatory?: boolean
+  /** Creates what a send needs. Returns undefined if nothing is missing. */
+  prepare(): Promise<unknown> | undefined
+  /** Returns the queue that a subscription reads. */
+  open(): Promise<BrokerQueue>
 }
 
 export const deadLetterQueue: Destination = { kind: 'queue', name: 'ActiveMQ.DLQ' }
@@ -35,7 +50,9 @@ export function isTopic({ kind }: Destination): boolean {
 }
 
 /** Splits a composite name such as `a,topic://b`, and removes its options. Throws `JmsError`. */
-export function partsOf({ kind, name }: Destination): Destination[] {
+export function partsOf(destination: Destination): Destination[] {
+  const { kind, name, route } = destination
+  if (route !== undefined) return [destination]
   if (plainName.test(name)) return [{ kind, name }]
   const [path = ''] = name.split('?', 1)
   const texts = new Set(path.split(',', limits.jmsCompositePartsMax + 1).map((part) => part.trim()))
@@ -47,8 +64,8 @@ export function partsOf({ kind, name }: Destination): Destination[] {
 }
 
 /** Returns the options that follow `?` in the name. */
-export function optionsOf({ name }: Destination): URLSearchParams {
-  const at = name.indexOf('?')
+export function optionsOf({ name, route }: Destination): URLSearchParams {
+  const at = route === undefined ? name.indexOf('?') : -1
   return new URLSearchParams(at < 0 ? '' : name.slice(at + 1))
 }
 

@@ -31,6 +31,12 @@ export class JmsError extends Error {
   }
 }
 
+export class Unroutable extends JmsError {
+  constructor() {
+    super('not-found', 'no queue takes the message')
+  }
+}
+
 export const jmsErrors: Expected = [...brokerErrors, (error) => error instanceof JmsError]
 
 const refusals: Readonly<Record<Refusal, readonly [JmsReason, string]>> = {

@@ -21,6 +21,7 @@ export interface HoldingsParts {
 export interface Offered extends Received {
   readonly attempt?: number
   readonly isOvertaken?: boolean
+  readonly streamOffset?: number
   readonly settlement?: Settleable
 }
 

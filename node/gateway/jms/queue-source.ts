@@ -5,7 +5,7 @@ import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Headers } from '../../base/types.ts'
-import type { Consumer, Sink } from '../../broker/consumer.ts'
+import type { Consumer, Sink, StreamStart } from '../../broker/consumer.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Timer } from '../contract.ts'
@@ -22,6 +22,8 @@ export interface QueueSourceParts {
   isExclusive: boolean
   priority: number
   isShared?: boolean | undefined
+  /** Set for a stream. */
+  from?: StreamStart | undefined
   /** Returns undefined for a message that the client may not see. Only a shared subscription keeps that message. */
   destinationOf(headers: Headers): Destination | undefined
   /** Resolves when the messages that the client has returned are back in their queues. */
@@ -69,6 +71,7 @@ export class QueueSource implements Source {
     const { clock } = subscription
     await sleep(clock, 0)
     await this.#consumer?.offered?.(() => !subscription.hasRoom())
+    if (queue.isStream) return
     // The count includes the messages that a selector leaves out, so such a consumer could wait in vain every time.
     const end = clock.now() + (selector === undefined ? limits.jmsDrainMs : limits.jmsLookMs)
     while (this.#consumer !== undefined && subscription.hasRoom() && clock.now() < end) {
@@ -112,7 +115,7 @@ export class QueueSource implements Source {
   }
 
   async #attach(): Promise<void> {
-    const { subscription, queue, selector, isExclusive, priority, destinationOf } = this.#parts
+    const { subscription, queue, selector, isExclusive, priority, destinationOf, from } = this.#parts
     let consumer: Consumer | undefined
     const sink: Sink = {
       holding: () => subscription.holding(),
@@ -125,11 +128,13 @@ export class QueueSource implements Source {
       },
       onCancelled: () => {
         if (consumer === this.#consumer) this.#consumer = undefined
-        this.#retryLater()
+        // A second consumer would read the stream again from its start.
+        if (queue.isStream) this.#parts.onGone()
+        else this.#retryLater()
       },
     }
     try {
-      consumer = await queue.consume({ credit: subscription.credit, isExclusive, priority, selector }, sink)
+      consumer = await queue.consume({ credit: subscription.credit, isExclusive, priority, selector, from }, sink)
     } catch (error) {
       if (!(error instanceof BrokerError) || error.refusal !== 'exclusive-consumer') throw error
       return this.#retryLater()

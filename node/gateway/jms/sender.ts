@@ -8,7 +8,7 @@ import type { ClientConnection } from '../kit/connection.ts'
 import { Steps } from '../kit/steps.ts'
 import { type Destination, isTopic, partsOf } from './destination.ts'
 import { type Destinations, missing } from './destinations.ts'
-import { JmsError, jmsErrorOf } from './errors.ts'
+import { JmsError, jmsErrorOf, Unroutable } from './errors.ts'
 import { contentOf, optionsIn, scheduleOf } from './message.ts'
 import { queueNameOf, subjectOf } from './names.ts'
 import { checkOptions, messageProperties } from './options.ts'
@@ -75,7 +75,11 @@ export class Sender {
     // As in ActiveMQ, the time to live of a scheduled message begins when the message is due.
     const from = schedule !== undefined && timestamp > 0 ? timestamp : scope.clock.now()
     const expiresMs = expiration > 0 && expiration < never ? Math.max(1, Math.ceil(expiration - from)) : undefined
-    const rank = Math.max(0, Math.min(message.priority, limits.queuePriorityMax))
+    const rank = message.rank ?? Math.max(0, Math.min(message.priority, limits.queuePriorityMax))
+    if (to.route !== undefined) {
+      const { exchange, key } = to.route
+      return [{ destination: to, envelope: { exchange, routes: [key], headers, expiresMs, rank, schedule }, body }]
+    }
     return partsOf(to).map((destination, at) => {
       const subject = isTopic(destination) ? { name: subjectOf(destination), origin: origin(), retain } : undefined
       const routes = subject === undefined ? [queueNameOf(destination)] : []
@@ -89,7 +93,7 @@ export class Sender {
   prepare(sends: readonly Pick<Send, 'destination'>[]): Promise<unknown> | undefined {
     const { destinations } = this.#parts
     for (const [at, { destination }] of sends.entries()) {
-      const preparing = destinations.prepare(destination)
+      const preparing = destination.route ? destination.route.prepare() : destinations.prepare(destination)
       if (preparing !== undefined) return preparing.then(() => this.prepare(sends.slice(at + 1)))
     }
     return undefined
@@ -128,8 +132,10 @@ export class Sender {
   #route(sends: readonly Send[], first: number): Promise<void> | undefined {
     for (let at = first; at < sends.length; at++) {
       const { destination, envelope, body } = sends[at] as Send
+      const [call, { route }] = [this.#routing, destination]
       // A queue may have been deleted since `prepare`. A topic without subscribers is no failure.
-      const onUnroutable = isTopic(destination) ? undefined : () => this.#routing?.reject(missing(destination))
+      const isMandatory = route === undefined ? !isTopic(destination) : route.isMandatory
+      const onUnroutable = isMandatory ? () => call?.reject(route ? new Unroutable() : missing(destination)) : undefined
       const sending = this.#producer.send(envelope, body, onUnroutable)
       if (sending !== undefined) return sending.then(() => this.#route(sends, at + 1))
     }

@@ -93,6 +93,7 @@ export class Subscription implements JmsSubscription {
       message,
       destination,
       originalDestination,
+      streamOffset: record.streamOffset,
       attempt: holdings.parts.redeliveries.attemptOf(record, record.isOvertaken ? 2 : attempt),
       isFirstOfGroup: destination.kind === 'queue' && this.#startsGroup(destination.name, message),
       held: holdings.hold(record, key, this.#onSettled),

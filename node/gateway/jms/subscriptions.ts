@@ -49,6 +49,7 @@ interface Request {
   readonly priority: number
   readonly isRetroactive: boolean
   readonly isShared?: boolean | undefined
+  readonly from?: SubscribeOptions['from']
 }
 
 export class Subscriptions {
@@ -69,7 +70,8 @@ export class Subscriptions {
     const chosen = optionsIn(options, this.#parts.scope)
     if (this.#open.size >= limits.jmsSubscriptionsMax)
       throw new JmsError('limit', `a connection can have at most ${limits.jmsSubscriptionsMax} consumers`)
-    for (const part of parts) {
+    const { route } = options.destination
+    for (const part of route === undefined ? parts : []) {
       if (isTemporary(part)) destinations.own(part)
       else if (!isQueuePattern(part)) destinations.require('read', part)
     }
@@ -83,7 +85,8 @@ export class Subscriptions {
     this.#open.set(subscription, uses)
     connection.served.wait(1)
     try {
-      if (isBrowser) await this.#browse(request, parts)
+      if (route !== undefined) await this.#readRouted(request, await route.open(), options)
+      else if (isBrowser) await this.#browse(request, parts)
       else if (named !== undefined && parts.some(isTopic)) await this.#readNamed(request, parts, named)
       else await this.#read(request, parts)
       return subscription
@@ -117,6 +120,16 @@ export class Subscriptions {
     const name = this.#parts.named.queueNameOf(named, named.isDurable)
     if (this.isInUse(name)) throw new JmsError('in-use', `durable subscription ${named.name} is in use`)
     return [name]
+  }
+
+  #readRouted(request: Request, queue: BrokerQueue, { destination, from }: SubscribeOptions): Promise<void> {
+    const start = queue.isStream ? (from ?? 'latest') : undefined
+    return this.#readQueue(
+      { ...request, from: start },
+      queue,
+      () => destination,
+      () => request.subscription.end('gone'),
+    )
   }
 
   async #browse({ subscription, selector }: Request, parts: Destination[]): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import type { Property } from '../../base/message/properties.ts'
 import type { Headers } from '../../base/types.ts'
+import type { StreamStart } from '../../broker/consumer.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Destination } from './destination.ts'
 
@@ -25,6 +26,8 @@ export interface JmsMessage {
   readonly isPersistent: boolean
   /** From 0 to 9. JMS's default is 4. */
   readonly priority: number
+  /** The priority in RabbitMQ's queues, from 0 to 255. Default: `priority`. */
+  readonly rank?: number | undefined
   /** When the message was sent, in ms since 1970. 0 means unknown. */
   readonly timestamp: number
   /** When the message expires, in ms since 1970. 0 means never. */
@@ -77,6 +80,7 @@ export interface JmsDelivery {
   readonly originalDestination: Destination | undefined
   /** 1 in the first delivery. */
   readonly attempt: number
+  readonly streamOffset?: number | undefined
   /** True for the first message of a queue's group that this subscription gets, also after the group was closed. */
   readonly isFirstOfGroup: boolean
   /** Keep this object instead of the delivery, because it does not keep the body in memory. */
@@ -107,6 +111,8 @@ export interface SubscribeOptions {
   readonly noLocal?: boolean | undefined
   /** Delivers the messages that are in the queue now, without consuming them. Settling them only frees credit. */
   readonly isBrowser?: boolean | undefined
+  /** For a stream: where to start. */
+  readonly from?: StreamStart | undefined
   /** Further consumer options, under their names in `options.ts`. */
   readonly more?: Readonly<Record<string, unknown>>
   /** Makes a subscription to a topic durable, shared or both. */
@@ -153,6 +159,8 @@ export interface JmsTransaction {
 
 export interface JmsClient {
   readonly unmet: Scope['unmet']
+  /** For RabbitMQ's dialect, which declares its own queues. */
+  readonly scope: Scope
   /** Reserves the client id in the whole cluster until `close`. Rejects with `client-id-in-use`. */
   claim(clientId: string): Promise<void>
   /**

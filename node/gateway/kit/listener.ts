@@ -12,6 +12,7 @@ import type { Broker, Timer } from '../contract.ts'
 import { Served } from '../served.ts'
 import { PeerBudget } from './budget.ts'
 import { ClientConnection, type Conversation, closingReason, minorityReason } from './connection.ts'
+import type { Dialect } from './dialect.ts'
 import type { Logins } from './login.ts'
 import { Pending } from './pending.ts'
 import { Stalls } from './stalls.ts'
@@ -42,6 +43,7 @@ export interface ConversationParts {
   client: ClientConnection
   broker: Broker
   logins: Logins
+  dialect?: Dialect
 }
 
 export interface OpenServer extends AsyncDisposable {

@@ -81,6 +81,7 @@ export class MqttClient {
     for (const request of requests) checkSubscribe(request, writer.version)
     // The client's earlier messages must not match the new filters, and its retained messages must.
     await this.publisher.idle()
+    if (this.link.exchange !== undefined) await this.link.exchange.feedSubjects()
     const add = await scope.subjects.prepareFilters(
       reading,
       requests.some(({ subscriptions }) => subscriptions.some(({ rh }) => rh !== 2)),

@@ -6,8 +6,10 @@ import { defaultNamespace } from '../../base/wire/namespace.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import type { SessionOptions, SubjectSink } from '../../broker/subjects.ts'
+import { feedSubjects, topicExchange, withExchangeRights } from '../../broker/topic-exchange.ts'
 import type { Timer } from '../contract.ts'
 import { type ClientConnection, type Conversation, type ConversationStatus, closingReason } from '../kit/connection.ts'
+import type { Dialect } from '../kit/dialect.ts'
 import type { Logins } from '../kit/login.ts'
 import { MqttClient } from './client.ts'
 import { MqttError, reasonOf, reasons, returnCodeOf } from './errors.ts'
@@ -28,6 +30,7 @@ export interface ServerParts {
   broker: Broker
   logins: Logins
   sessions: SessionLimits
+  dialect: Dialect
 }
 
 /** A packet that waits for its turn, or the error that follows the last valid packet. */
@@ -172,15 +175,25 @@ export class Connection implements Conversation {
     const { requestProblemInformation = true, maximumPacketSize = Number.POSITIVE_INFINITY } = packet.properties ?? {}
     this.#writer.problemBytesMax = requestProblemInformation ? maximumPacketSize : 0
     const clientId = clientIdOf(packet, broker)
-    const options = sessionOptionsOf(packet, clientId, this.#parts.sessions)
+    const isRouted = this.#parts.dialect === 'rabbitmq'
+    const options = sessionOptionsOf(packet, clientId, this.#parts.sessions, isRouted)
     const { login, namespace } = await logIn(packet, client, logins)
     this.#namespace = namespace
     this.#clientId = clientId
-    const scope = broker.enter(login.user, namespace)
+    const scope = broker.enter(isRouted ? withExchangeRights(login.user, broker.parameters) : login.user, namespace)
     client.served.identify(`mqtt/${versionNames[this.#writer.version]}`, logins.isOpen ? undefined : login.user.name)
     // The kit closes a connection that is silent for two intervals, and MQTT allows one and a half keep-alive periods.
     client.open(login, packet.keepalive ? { ms: packet.keepalive * 750, send: sendNothing } : undefined)
     await broker.checkConnectionQuota(namespace)
+    if (isRouted && scope.exchanges.known(topicExchange) === undefined)
+      await scope.exchanges.provide(topicExchange, 'topic')
+    if (!isRouted && scope.exchanges.known(topicExchange) !== undefined)
+      scope.unmet.tolerate(
+        'MQTT',
+        topicExchange,
+        'MQTT does not reach this exchange. For that, start with `--dialect rabbitmq`.',
+      )
+    const exchange = isRouted ? { feedSubjects: () => feedSubjects(broker.parameters, namespace) } : undefined
     // A client that has given up waiting may be connected to another peer by now, and must not lose its session there.
     const isWanted = () => !client.hasGivenUp && (!this.#isEnding || this.#inputs.length > 0)
     const { sink, ...callbacks } = this.#callbacks()
@@ -194,7 +207,16 @@ export class Connection implements Conversation {
     if (claimed === undefined && !isWanted()) claimed = await claim(`auto-${broker.randomId()}`, {})
     if (claimed === undefined) throw new MqttError('unavailable', 'the client id is in use')
     const mqtt = new MqttClient(
-      { ...claimed, client, writer: this.#writer, scope, clientId, fail: this.#fail, hasFailed: () => this.#isFailed },
+      {
+        ...claimed,
+        client,
+        writer: this.#writer,
+        scope,
+        clientId,
+        exchange,
+        fail: this.#fail,
+        hasFailed: () => this.#isFailed,
+      },
       clientLimitsOf(packet),
     )
     this.#mqtt = mqtt

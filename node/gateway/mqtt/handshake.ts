@@ -59,6 +59,7 @@ export function sessionOptionsOf(
   packet: IConnectPacket,
   clientId: string,
   most: SessionLimits,
+  isRouted: boolean,
 ): {
   resumes: boolean
   expiresMs: number
@@ -71,17 +72,17 @@ export function sessionOptionsOf(
     resumes: !clean,
     expiresMs: expiresMsOf(seconds, most),
     backlogMax: most.maxBacklog,
-    will: will && willOf(will, clientId),
+    will: will && willOf(will, clientId, isRouted),
   }
 }
 
 /** The origin keeps the will from the client's own subscriptions with No Local. */
-function willOf(will: NonNullable<IConnectPacket['will']>, origin: string): Will {
+function willOf(will: NonNullable<IConnectPacket['will']>, origin: string, isRouted: boolean): Will {
   const { topic, payload, qos = 0, retain, properties } = will
   if (/[+#]/.test(topic)) throw new MqttError('invalidTopic', 'the topic of the will has wildcards')
   const { value, headers } = packContent({ value: Buffer.from(payload), headers: headersOf(properties) })
   return {
-    subject: { name: topic, qos, retain, origin },
+    subject: { name: topic, qos, retain, origin, ...(isRouted && { isRouted }) },
     headers: { ...headers },
     expiresMs: properties?.messageExpiryInterval ? properties.messageExpiryInterval * 1_000 : undefined,
     body: Buffer.from(value).toString('base64'),

@@ -180,7 +180,7 @@ export class Publisher implements SendOutcomes {
             headers,
             expiresMs,
             dedupId: once.dedupId,
-            subject: { name, qos, retain, origin, retry: once.retry },
+            subject: { name, qos, retain, origin, retry: once.retry, isRouted: this.#link.exchange && true },
           }
     this.#lastEnvelope = isPlain ? envelope : undefined
     const send = () => this.#producer.send(envelope, value)

@@ -12,13 +12,14 @@ import { defaultNamespace } from '../../base/wire/namespace.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
+import { type DialectOptions, dialectIn } from '../kit/dialect.ts'
 import { Listener } from '../kit/listener.ts'
 import { OptionalWebSocket } from '../kit/websocket.ts'
 import { Connection } from './connection.ts'
 import type { SessionLimits } from './handshake.ts'
 
 /** The options of `serveMqtt()`. */
-export interface MqttOptions extends Partial<AccessOptions>, SessionLimits {
+export interface MqttOptions extends Partial<AccessOptions>, SessionLimits, DialectOptions {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
@@ -49,10 +50,11 @@ export async function openMqtt(options: MqttOptions): Promise<{ listener: Listen
     sessionExpiryMs: atLeast(1_000, 'sessionExpiryMs', sessionExpiryMs),
     maxBacklog: atLeast(1, 'maxBacklog', maxBacklog),
   }
+  const dialect = dialectIn(options)
   const broker = brokerOf(peer, 'mqtt')
   const access = await Access.openWithTls('MQTT', { ...options, listen, tokenKey: undefined }, broker)
   broker.enter(anybody, defaultNamespace).subjects.prepare()
-  const parts = { broker, logins: access.logins, sessions }
+  const parts = { broker, logins: access.logins, sessions, dialect }
   const subprotocols = ['mqtt', 'mqttv3.1']
   const listener = new Listener({
     refusesInDrain: true,

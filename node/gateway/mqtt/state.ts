@@ -12,6 +12,8 @@ export interface Link {
   readonly session: Session
   readonly reading: SessionReading
   readonly clientId: string
+  /** Set in RabbitMQ's dialect. `feedSubjects` makes all peers copy the messages of `amq.topic` to subjects. */
+  readonly exchange: { feedSubjects(): Promise<void> } | undefined
   /** Closes the connection, and tells an MQTT 5 client why. */
   fail(error: unknown): void
   /** Whether the peer has ended the connection, and ignores its remaining packets. */

@@ -14,6 +14,7 @@ import { PropertiesWriter } from '../amqp091/message.ts'
 import type { Properties } from '../amqp091/methods.ts'
 import { Publisher } from '../amqp091/publisher.ts'
 import { existingQueue } from '../amqp091/queues.ts'
+import { refuseStream } from '../amqp091/streams.ts'
 
 const text = z.string().optional()
 const count = z.coerce.number().int().nonnegative()
@@ -91,6 +92,7 @@ export async function get(
   { count: max, ackmode, encoding, truncate }: z.output<typeof getBody>,
 ) {
   const queue = await existingQueue(scope, name)
+  refuseStream(queue, 'getting a message')
   queue.touch()
   const taken: Delivery[] = []
   try {

@@ -9,7 +9,7 @@ import type { BrokerQueue } from '../../broker/queue.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { type QueueSettings, storedSettings } from '../amqp091/arguments.ts'
 import { delayedType, predeclared, types } from '../amqp091/exchanges.ts'
-import { replyTo, settingsOf } from '../amqp091/queues.ts'
+import { replyTo, settingsOf, typeOf } from '../amqp091/queues.ts'
 import { describeBinding } from './bindings.ts'
 import { metadataOf } from './parameters.ts'
 import { describePolicy, effectiveDefinitionOf, operatorComponent } from './policies.ts'
@@ -92,13 +92,19 @@ export class Objects {
     return new Statistics(await this.#parts.broker.inventory.list('flows', name))
   }
 
-  async withStatistics<T extends { vhost: string; name: string }>(kind: 'queue' | 'exchange', all: readonly T[]) {
+  async withStatistics<T extends { vhost: string; name: string; node?: string | undefined }>(
+    kind: 'queue' | 'exchange',
+    all: readonly T[],
+  ) {
     const names = all.map(({ vhost, name }) => storedNameOf(vhost, name || 'amq.default'))
     const statistics = await this.statistics(names.length === 1 ? names[0] : undefined)
     const voters = kind === 'queue' ? this.#parts.broker.queueVoters() : undefined
     return all.map((each, at) => {
       const name = names[at]
-      return { ...each, ...(name && voters?.get(name)), message_stats: statistics.of(kind, [name]) }
+      const placed = name && voters?.get(name)
+      // Every peer serves a classic queue, so its node is the peer that answers.
+      const node = voters && { node: each.node ?? (placed ? placed.leader : undefined) ?? this.#parts.peer.id }
+      return { ...each, ...(placed || {}), ...node, message_stats: statistics.of(kind, [name]) }
     })
   }
 
@@ -142,7 +148,7 @@ export class Objects {
   }
 
   /** RabbitMQ stores the limits of vhosts and the operator's policies as parameters. */
-  async parameters(vhost?: string): Promise<object[]> {
+  async parameters(vhost?: string): Promise<{ component: string }[]> {
     const quotas = parametersOf(await this.#parts.peer.users.quotas()).filter((each) => this.shows(each.vhost, vhost))
     const policies = await this.policies(vhost, true)
     return [
@@ -218,8 +224,11 @@ async function durableQueuesIn({ queues }: Scope): Promise<BrokerQueue[]> {
 
 function describeQueue(scope: Scope, name: string, declared: QueueSettings | undefined, counts: Counts) {
   const [{ ready = 0, inFlight = 0, consumers = 0, peer }, settings] = [counts, declared ?? defaultSettings]
-  const type = settings.arguments['x-queue-type'] === 'quorum' ? 'quorum' : 'classic'
-  const [policy, operators] = [false, true].map((isOperator) => scope.policyOf(name, `${type}_queues`, isOperator))
+  const type = typeOf(settings)
+  const detailsOf = (sample: number) => ({ samples: [{ sample, timestamp: Math.floor(scope.clock.now()) }] })
+  const [policy, operators] = [false, true].map((isOperator) =>
+    scope.policyOf(name, type === 'stream' ? 'streams' : `${type}_queues`, isOperator),
+  )
   return {
     name,
     vhost: scope.namespace,
@@ -228,7 +237,9 @@ function describeQueue(scope: Scope, name: string, declared: QueueSettings | und
     policy: policy?.name,
     operator_policy: operators?.name,
     effective_policy_definition: effectiveDefinitionOf(policy, operators),
-    messages_details: { samples: [{ sample: ready + inFlight, timestamp: Math.floor(scope.clock.now()) }] },
+    messages_details: detailsOf(ready + inFlight),
+    messages_ready_details: detailsOf(ready),
+    messages_unacknowledged_details: detailsOf(inFlight),
     durable: settings.durable,
     exclusive: settings.exclusive,
     auto_delete: settings.autoDelete,

@@ -9,6 +9,7 @@ import type { Scope } from '../../broker/scope.ts'
 import { checkArguments, type QueueSettings } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { type ExchangeDeclaration, headersIn, predeclared, routingTypeOf } from '../amqp091/exchanges.ts'
+import { checkQueueType } from '../amqp091/invalid.ts'
 import { exchangeArguments } from '../amqp091/options.ts'
 import { checkSame, isStoredOnDisk, settingsOf, withDefaultType } from '../amqp091/queues.ts'
 import type { DefinedBinding, DefinedExchange, DefinedQueue, Definitions } from './definitions.ts'
@@ -99,10 +100,17 @@ export class Planner {
   async #planQueue(queue: DefinedQueue): Promise<Plan['queues'][number][]> {
     const { vhost, name, durable, exclusive, auto_delete: autoDelete } = queue
     const type = queue.arguments['x-queue-type'] ?? 'classic'
-    if (type !== 'classic' && type !== 'quorum')
+    if (type !== 'classic' && type !== 'quorum' && type !== 'stream')
       return this.#skip('queue', queue, `the queue type ${String(type)} is not supported`)
+    // Earlier versions skipped streams, so the same file must still work during and after an upgrade.
+    const { queues } = this.#scopeOf(vhost)
+    if (type === 'stream' && !queues.allowsStreams)
+      return this.#skip('queue', queue, 'it is a stream, and not all members have a version with streams')
+    if (type === 'stream' && (await queues.find(name))?.isStream === false)
+      return this.#skip('queue', queue, 'it is a stream, but a queue of another type has its name')
     const settings = { durable, exclusive, autoDelete, arguments: queue.arguments }
     checkArguments(settings.arguments, name, this.#scopeOf(vhost))
+    checkQueueType(this.#scopeOf(vhost), name, settings)
     if (!isStoredOnDisk(vhost, name, settings))
       return this.#skip('queue', queue, 'it is not durable, so the applications that use it declare it')
     const found = await this.#scopeOf(vhost).queues.find(name)

@@ -42,14 +42,16 @@ export async function planQuotas(users: Users, { others }: Definitions): Promise
 }
 
 /** Reads vhost limits. In RabbitMQ, a negative number means no limit. */
-function quotaIn(given: unknown): Quota {
+export function quotaIn(given: unknown): Quota {
   const { 'max-queues': maxQueues, 'max-connections': maxConnections } = Object(given)
   return Object.fromEntries(
     Object.entries({ maxQueues, maxConnections }).filter(([, most]) => Number.isInteger(most) && most >= 0),
   )
 }
 
-export function parametersOf(quotas: Readonly<Record<string, Quota>>): { vhost: string; value: object }[] {
+export function parametersOf(
+  quotas: Readonly<Record<string, Quota>>,
+): { component: string; vhost: string; value: object }[] {
   return Object.entries(quotas).map(([vhost, { maxQueues, maxConnections }]) => ({
     component: limitsComponent,
     name: 'limits',

@@ -4,6 +4,7 @@ import type { BrokerQueue } from '../../broker/queue.ts'
 import { bindOptionsOf, declareExchange, deleteExchange, linkExchange } from '../amqp091/exchanges.ts'
 import { flag, queryParameters } from '../amqp091/options.ts'
 import { declareQueue } from '../amqp091/queues.ts'
+import { refuseStream } from '../amqp091/streams.ts'
 import { describeBinding } from './bindings.ts'
 import { consumersOf } from './connections.ts'
 import { table } from './definitions.ts'
@@ -24,12 +25,14 @@ export function addRoutes({ management, policymaker, administrator }: Router): v
   addBindings(management)
   addPolicies(management, policymaker, false)
   addPolicies(management, administrator, true)
-  administrator('GET /definitions', ({ peer }) => exportDefinitions({ peer }))
+  for (const path of ['definitions', 'all-configuration']) {
+    administrator(`GET /${path}`, ({ peer }) => exportDefinitions({ peer }))
+    administrator(`POST /${path}`, ({ peer, body }) => importDefinitions({ peer, definitions: body }))
+  }
   administrator('GET /definitions/:vhost', async ({ params, objects }) => {
     const { vhosts, ...definitions } = await objects.definitions(params.vhost)
     return { ...definitions, metadata: vhosts[0]?.metadata }
   })
-  administrator('POST /definitions', ({ peer, body }) => importDefinitions({ peer, definitions: body }))
   administrator('POST /definitions/:vhost', ({ peer, body, params: { vhost } }) => {
     const lists = ['exchanges', 'queues', 'bindings', 'policies', 'parameters'].map((name) => {
       const entries = z.array(z.looseObject({})).nullish().parse(Object(body)[name]) ?? []
@@ -98,7 +101,9 @@ function addQueues(add: Add): void {
     await (await queueOf(asked)).delete({ ifUnused: isSet('if-unused'), ifEmpty: isSet('if-empty') })
   })
   add(`DELETE ${path}/contents`, async (asked) => {
-    await (await queueOf(asked)).purge()
+    const queue = await queueOf(asked)
+    refuseStream(queue, 'purging')
+    await queue.purge()
   })
   add(`POST ${path}/get`, ({ params: { vhost, name }, body, objects }) =>
     get(objects.scope(vhost), name, getBody.parse(body)),

@@ -4,10 +4,11 @@ import { anybody } from '../../broker/permissions.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { totalsOf } from './objects.ts'
 import { metadataOf, vhostSettingsIn } from './parameters.ts'
-import { parametersOf } from './quotas.ts'
+import { limitsComponent, parametersOf, quotaIn } from './quotas.ts'
 import { type Asked, orNotFound, type Router } from './router.ts'
 
 const quotaFields = { 'max-queues': 'maxQueues', 'max-connections': 'maxConnections' } as const
+const limitsBody = z.object({ value: z.partialRecord(z.enum(['max-queues', 'max-connections']), z.int()) })
 export const limitBody = z
   .object({ value: z.coerce.number().int() })
   .transform(({ value }) => (value < 0 ? undefined : value))
@@ -32,6 +33,14 @@ export function addVhostRoutes({ management, administrator }: Router): void {
   }
   administrator('PUT /vhost-limits/:vhost/:name', (asked) => setLimit(asked, limitBody.parse(asked.body)))
   administrator('DELETE /vhost-limits/:vhost/:name', (asked) => setLimit(asked, undefined))
+  // RabbitMQ also shows all limits of a vhost as one parameter.
+  const setLimits = ({ peer, params }: Asked, given: unknown) => {
+    const { maxQueues = null, maxConnections = null } = quotaIn(given)
+    return peer.namespaces.configure(params.vhost, { maxQueues, maxConnections }).then(() => undefined)
+  }
+  const parameter = `/parameters/${limitsComponent}/:vhost/limits` as const
+  administrator(`PUT ${parameter}`, (asked) => setLimits(asked, limitsBody.parse(asked.body).value))
+  administrator(`DELETE ${parameter}`, (asked) => setLimits(asked, {}))
 }
 
 async function vhostsOf({ objects, broker, params }: Asked): Promise<object[]> {

@@ -11,6 +11,7 @@ import type { Conversation, ConversationStatus, Heartbeat } from '../kit/connect
 import { namespaceOfHost } from '../kit/host.ts'
 import type { ConversationParts } from '../kit/listener.ts'
 import { Steps } from '../kit/steps.ts'
+import { mayClaim, requireVhost } from '../rabbitmq/addresses.ts'
 import {
   encodeFrame,
   type Frame,
@@ -20,6 +21,7 @@ import {
   type Version,
   versionFor,
 } from './frames.ts'
+import { RabbitDialect } from './rabbit.ts'
 import { Replies } from './replies.ts'
 import { Session } from './session.ts'
 import type { Output } from './subscription.ts'
@@ -96,7 +98,7 @@ export class Connection implements Conversation, Output {
   }
 
   async #connect(frame: Frame): Promise<void> {
-    const { client, broker, logins } = this.#parts
+    const { client, broker, logins, dialect } = this.#parts
     const { command, headers } = frame
     if (command !== 'CONNECT' && command !== 'STOMP') throw new ProtocolError('the first frame must be CONNECT')
     const version = versionFor(frame)
@@ -117,14 +119,24 @@ export class Connection implements Conversation, Output {
         clientId?.replaceAll(' ', '_') ?? `stomp/${version}`,
         logins.isOpen ? undefined : login.user.name,
       )
-    this.#namespace = namespaceOfHost(headers.get('host'))
-    const jms = openJmsClient({ broker, connection: client, login, namespace: this.#namespace })
+    const [host, isRabbit] = [headers.get('host'), dialect === 'rabbitmq']
+    this.#namespace = isRabbit && host && !host.startsWith('vhost:') ? host : namespaceOfHost(host)
+    const jms = openJmsClient({ broker, connection: client, login, namespace: this.#namespace, dialect })
     this.#jms = jms
     client.open(login, this.#heartbeatOf(fromClientMs, toClientMs))
     await broker.checkConnectionQuota(this.#namespace)
-    if (clientId !== undefined) await jms.claim(clientId)
+    if (isRabbit) await requireVhost(broker, this.#namespace)
+    else if (clientId !== undefined) await jms.claim(clientId)
+    const rabbit = isRabbit ? new RabbitDialect(jms.scope, (user) => mayClaim(broker, login, user)) : undefined
     this.version = version
-    this.#session = new Session({ clock: this.#parts.client.clock, client, jms, output: this, replies: this.#replies })
+    this.#session = new Session({
+      clock: this.#parts.client.clock,
+      client,
+      jms,
+      rabbit,
+      output: this,
+      replies: this.#replies,
+    })
     const requestId = headers.get('request-id') ?? headers.get('receipt')
     const answer = { version, server: `Grapevine/${release}`, session: clientId ?? client.name.replaceAll(' ', '') }
     const more = { 'heart-beat': `${toClientMs},${fromClientMs}`, 'response-id': requestId, 'receipt-id': requestId }

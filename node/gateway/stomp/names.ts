@@ -3,6 +3,7 @@ import { limits } from '../../base/limits.ts'
 import { type Destination, type DestinationKind, destinationOf, textOf } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
 import type { JmsClient } from '../jms/types.ts'
+import { needsDialect } from '../kit/dialect.ts'
 
 const prefixes: Readonly<Record<DestinationKind, string>> = {
   queue: '/queue/',
@@ -33,6 +34,9 @@ export class Names {
 
   /** Call `prepare` first. As in ActiveMQ, a name without a prefix is a queue. */
   destinationOf(text: string): Destination {
+    const form = /^\/(?:exchange|amq\/queue|reply-queue)\//.exec(text)?.[0]
+    if (form !== undefined && !this.#jms.unmet.tolerate('STOMP', `destination ${form}`, needsDialect))
+      throw new JmsError('invalid-destination', `${form} is one of RabbitMQ's destinations. ${needsDialect}`)
     const parts = partsIn(text).map((part) => this.#known(part) ?? destinationOf(part))
     const [first] = parts as [Destination]
     return parts.length === 1 ? first : { kind: first.kind, name: parts.map(textOf).join(',') }

@@ -1,12 +1,13 @@
 import type { Peer } from '../../base/types.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
+import { type DialectOptions, dialectIn } from '../kit/dialect.ts'
 import { Listener } from '../kit/listener.ts'
 import { OptionalWebSocket } from '../kit/websocket.ts'
 import { Connection } from './connection.ts'
 
 /** The options of `serveStomp()`. */
-export interface StompOptions extends Partial<AccessOptions> {
+export interface StompOptions extends Partial<AccessOptions>, DialectOptions {
   /** The peer to serve, which must run in this process. */
   peer: Peer
 }
@@ -35,6 +36,7 @@ export async function serveStomp(options: StompOptions): Promise<StompServer> {
 /** Creates the server without opening a port. The caller passes byte streams to `listener.accept`. */
 export async function openStomp(options: StompOptions): Promise<{ listener: Listener; close(): Promise<void> }> {
   const { peer, listen = '127.0.0.1:61613' } = options
+  const dialect = dialectIn(options)
   const broker = brokerOf(peer, 'stomp')
   const access = await Access.openWithTls('STOMP', { ...options, listen, tokenKey: undefined }, broker)
   const listener = new Listener({
@@ -42,7 +44,7 @@ export async function openStomp(options: StompOptions): Promise<{ listener: List
     broker,
     access,
     wrap: (stream) => new OptionalWebSocket(stream, { subprotocols, prefersText: true, access }),
-    converse: (client) => new Connection({ client, broker, logins: access.logins }),
+    converse: (client) => new Connection({ client, broker, logins: access.logins, dialect }),
   })
   return { listener, close: () => listener.close() }
 }

@@ -7,6 +7,7 @@ import type { ClientConnection } from '../kit/connection.ts'
 import type { Frame } from './frames.ts'
 import { messageOf } from './message.ts'
 import { Names } from './names.ts'
+import type { RabbitDialect } from './rabbit.ts'
 import type { Replies } from './replies.ts'
 import { type Output, type Pending, Subscription, subscriptionNumberIn } from './subscription.ts'
 import { Transaction } from './transaction.ts'
@@ -14,6 +15,8 @@ import { Transaction } from './transaction.ts'
 export interface SessionParts {
   readonly client: ClientConnection
   readonly jms: JmsClient
+  /** Set in RabbitMQ's dialect. */
+  readonly rabbit?: RabbitDialect | undefined
   readonly clock: Clock
   readonly output: Output
   readonly replies: Replies
@@ -48,12 +51,12 @@ export class Session {
   }
 
   #execute(frame: Frame): Promise<void> | undefined {
-    const { command, headers } = frame
+    const { command } = frame
     if (command === 'SUBSCRIBE') return this.#subscribe(frame)
     if (command === 'UNSUBSCRIBE') return this.#unsubscribe(frame)
     if (command === 'COMMIT') return this.#commit(frame)
     if (command === 'SEND') {
-      const creating = this.#names.prepare(headers.get('destination'), headers.get('reply-to'))
+      const creating = this.#prepareSend(frame)
       if (creating !== undefined) return creating.then(() => this.#send(frame))
       this.#send(frame)
     } else if (command === 'ACK' || command === 'NACK') this.#settle(frame, command)
@@ -65,32 +68,57 @@ export class Session {
     return undefined
   }
 
+  #prepareSend(frame: Frame): Promise<void> | undefined {
+    const { rabbit } = this.#parts
+    if (rabbit === undefined)
+      return this.#names.prepare(frame.headers.get('destination'), frame.headers.get('reply-to'))
+    const replyTo = rabbit.newReplyTo(frame)
+    return replyTo === undefined ? undefined : this.#readReplies(rabbit, frame, replyTo)
+  }
+
+  /** In RabbitMQ, naming a temporary queue in `reply-to` subscribes to it, with the name as the id. */
+  async #readReplies(rabbit: RabbitDialect, send: Frame, id: string): Promise<void> {
+    const subscription = this.#subscriptionFor({ ...send, headers: new Map([['id', id]]) })
+    await subscription.read(this.#parts.jms, await rabbit.openReplies(id))
+    subscription.start()
+  }
+
+  #subscriptionFor(frame: Frame): Subscription {
+    const { clock, output, rabbit } = this.#parts
+    const parts = { clock, output, rabbit, names: this.#names, number: ++this.#subscribed, pending: this.#pending }
+    return new Subscription(parts, frame)
+  }
+
   #send(frame: Frame): void {
-    const { client, jms, replies } = this.#parts
-    const destination = this.#names.destinationOf(required(frame, 'destination'))
-    const message = messageOf(frame, this.#names, client.clock.now())
+    const { client, jms, replies, rabbit } = this.#parts
+    const text = required(frame, 'destination')
+    const [destination, message] = rabbit?.sendOf(frame, text) ?? [
+      this.#names.destinationOf(text),
+      messageOf(frame, this.#names, client.clock.now()),
+    ]
     const options = { isAwaited: frame.headers.has('receipt') }
     replies.answer(frame, (this.#transactionOf(frame) ?? jms).send(destination, message, options))
   }
 
   async #subscribe(frame: Frame): Promise<void> {
-    const { jms, clock, output, replies } = this.#parts
+    const { jms, output, replies, rabbit } = this.#parts
     const text = required(frame, 'destination')
     const key = idIn(frame, output.version === '1.0' && !frame.headers.has('id') ? 'destination' : 'id')
     if (this.#subscriptions.has(key)) throw new JmsError('illegal-state', `the subscription ${key} already exists`)
-    const parts = { clock, output, names: this.#names, number: ++this.#subscribed, pending: this.#pending }
-    const subscription = new Subscription(parts, frame)
-    await this.#names.prepare(text)
-    await subscription.open(jms, this.#names.destinationOf(text), frame)
+    const subscription = this.#subscriptionFor(frame)
+    if (rabbit === undefined) {
+      await this.#names.prepare(text)
+      await subscription.open(jms, this.#names.destinationOf(text), frame)
+    } else await subscription.read(jms, await rabbit.subscriptionOf(frame, text))
     this.#subscriptions.set(key, subscription)
     replies.answer(frame, undefined, () => subscription.start())
   }
 
   /** With the header `activemq.subscriptionName`, this also deletes a durable subscription. */
   async #unsubscribe(frame: Frame): Promise<void> {
-    const { jms, replies } = this.#parts
+    const { jms, replies, rabbit } = this.#parts
     const { headers } = frame
-    const name = headers.get('activemq.subscriptionName')
+    const name = rabbit === undefined ? headers.get('activemq.subscriptionName') : undefined
     const id = headers.get('id')
     const [key = '', subscription] =
       id === undefined
@@ -100,6 +128,7 @@ export class Session {
     if (subscription !== undefined) {
       this.#subscriptions.delete(key)
       await subscription.close()
+      await rabbit?.unsubscribe(frame, subscription.destinationText)
     }
     if (name !== undefined) await jms.unsubscribe({ name })
     replies.answer(frame, this.#settledFor(frame))
@@ -116,8 +145,9 @@ export class Session {
       return
     }
     const entries = entry.subscription.take(entry, command)
-    if (transaction !== undefined) transaction.settle(entries, command)
-    else if (command === 'NACK') entry.held.reject()
+    const refusal = this.#parts.rabbit !== undefined && headers.get('requeue') !== 'false' ? 'release' : 'reject'
+    if (transaction !== undefined) transaction.settle(entries, command === 'ACK' ? 'ack' : refusal)
+    else if (command === 'NACK') for (const { held } of entries) held[refusal]()
     else for (const { held } of entries) held.ack(headers.has('receipt') ? 'now' : 'patiently')
     replies.answer(frame, this.#settledFor(frame))
   }

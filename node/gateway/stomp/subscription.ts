@@ -4,11 +4,12 @@ import type { Clock } from '../contract.ts'
 import { type Destination, isTopic } from '../jms/destination.ts'
 import { JmsError } from '../jms/errors.ts'
 import { checkOptions, messageProperties, withPrefix } from '../jms/options.ts'
-import type { Held, JmsClient, JmsDelivery, JmsSink, JmsSubscription } from '../jms/types.ts'
+import type { Held, JmsClient, JmsDelivery, JmsSink, JmsSubscription, SubscribeOptions } from '../jms/types.ts'
 import { type Tagged, Unsettled } from '../kit/unsettled.ts'
 import type { Frame, HeaderList, Version } from './frames.ts'
 import { contentOf, integerHeader } from './message.ts'
 import type { Names } from './names.ts'
+import type { RabbitDialect } from './rabbit.ts'
 
 export interface Output {
   readonly version: Version
@@ -27,6 +28,7 @@ export interface SubscriptionParts {
   readonly clock: Clock
   readonly output: Output
   readonly names: Names
+  readonly rabbit: RabbitDialect | undefined
   /** Distinguishes the subscription from all others that the connection has had. */
   readonly number: number
   /** The messages of all the connection's subscriptions that can be acknowledged now, by their keys. */
@@ -73,16 +75,21 @@ export class Subscription implements JmsSink {
     checkOptions(messageProperties, { transformation: headers.get('transformation') }, jms)
     const usual = isTopic(destination) && name === undefined ? limits.stompTopicPrefetch : limits.stompQueuePrefetch
     // STOMP has no frame that asks for a message, so with a prefetch of 0 the client would never get one.
-    this.#prefetch = Math.max(1, integerHeader(frame, 'activemq.prefetchSize') ?? usual)
+    const credit = Math.max(1, integerHeader(frame, 'activemq.prefetchSize') ?? usual)
     const options = {
       destination,
-      credit: this.#prefetch,
+      credit,
       selector: headers.get('selector')?.trim() || undefined,
       convertsText: true,
       isBrowser: headers.get('browser') === 'true',
       more: { ...withPrefix('activemq.', headers), priority: integerHeader(frame, 'activemq.priority') },
       named: name === undefined ? undefined : { name, isDurable: true, isShared: false },
     }
+    await this.read(jms, options)
+  }
+
+  async read(jms: JmsClient, options: SubscribeOptions): Promise<void> {
+    this.#prefetch = options.credit
     this.#source = await jms.subscribe(options, this)
   }
 
@@ -95,8 +102,8 @@ export class Subscription implements JmsSink {
   }
 
   onDelivery(delivery: JmsDelivery): void {
-    const { output, names, number, pending } = this.#parts
-    const { headers, body } = contentOf(delivery, names)
+    const { output, names, number, pending, rabbit } = this.#parts
+    const { headers, body } = rabbit?.contentOf(delivery) ?? contentOf(delivery, names)
     const tag = this.#unsettled.nextTag()
     const unique = `${number}.${tag}`
     let id = delivery.message.id ?? unique
@@ -128,9 +135,11 @@ export class Subscription implements JmsSink {
       )
   }
 
-  /** Removes the messages that an ACK or NACK covers. As in ActiveMQ, a NACK is never cumulative. */
+  /** Removes the messages that an ACK or NACK covers. ActiveMQ's NACK is never cumulative. */
   take({ tag }: Pending, command: 'ACK' | 'NACK'): Pending[] {
-    const taken = this.#unsettled.take(tag, command === 'ACK' && this.#mode === 'client') ?? []
+    const taken =
+      this.#unsettled.take(tag, (command === 'ACK' || this.#parts.rabbit !== undefined) && this.#mode === 'client') ??
+      []
     for (const { key } of taken) this.#parts.pending.delete(key)
     return taken
   }

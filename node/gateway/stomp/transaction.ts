@@ -3,13 +3,13 @@
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Destination } from '../jms/destination.ts'
 import { JmsError, jmsErrorOf } from '../jms/errors.ts'
-import type { JmsMessage, JmsTransaction } from '../jms/types.ts'
+import type { Held, JmsMessage, JmsTransaction } from '../jms/types.ts'
 import type { Pending, Subscription } from './subscription.ts'
 
 export class Transaction {
   readonly #work: JmsTransaction
   readonly #settled: Pending[] = []
-  readonly #rejected: Pending[] = []
+  readonly #refused: [Held, 'reject' | 'release'][] = []
   #sending: Promise<unknown> | undefined
   #failure: JmsError | undefined
 
@@ -28,11 +28,11 @@ export class Transaction {
     this.#failure ??= jmsErrorOf(error)
   }
 
-  settle(entries: readonly Pending[], command: 'ACK' | 'NACK'): void {
+  settle(entries: readonly Pending[], outcome: 'ack' | 'reject' | 'release'): void {
     for (const entry of entries) {
       this.#settled.push(entry)
-      if (command === 'ACK') this.#work.ack(entry.held)
-      else this.#rejected.push(entry)
+      if (outcome === 'ack') this.#work.ack(entry.held)
+      else this.#refused.push([entry.held, outcome])
     }
     entries[0]?.subscription.addInTransactions(entries.length)
   }
@@ -47,11 +47,11 @@ export class Transaction {
       await this.#work.commit()
     } catch (error) {
       const isUnknown = jmsErrorOf(error).reason === 'unknown-outcome'
-      if (isUnknown) for (const { held } of this.#rejected) held.release()
+      if (isUnknown) for (const [held] of this.#refused) held.release()
       this.#end(isUnknown ? 'settled' : 'restored')
       throw error
     }
-    for (const { held } of this.#rejected) held.reject()
+    for (const [held, outcome] of this.#refused) held[outcome]()
     this.#end('settled')
   }
 

@@ -178,6 +178,18 @@ export class Engines {
     this.moveListeners.call(name)
   }
 
+  /** An earlier version would lend a stream's messages, and remove them when they are acknowledged. */
+  get lackingStreams(): string[] {
+    const { members } = this.#options
+    return [...new Set([...members.outdated(), ...members.lacking('streams')])]
+  }
+
+  requireStreams(): void {
+    const outdated = this.lackingStreams
+    if (outdated.length > 0)
+      throw invalidOption('x-queue-type', `is stream, which every member must support: upgrade ${outdated.join(', ')}`)
+  }
+
   #requireSupport(): void {
     const outdated = this.#options.members.outdated()
     if (outdated.length > 0)

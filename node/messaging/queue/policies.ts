@@ -13,7 +13,7 @@ import type { Registry } from '../../cluster/registry/registry.ts'
 import { deadLetterRouteOf, type Rules, storedRules } from './rules.ts'
 
 export const policyTargets = ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'] as const
-export type PolicyTarget = 'classic_queues' | 'quorum_queues' | 'exchanges'
+export type PolicyTarget = 'classic_queues' | 'quorum_queues' | 'streams' | 'exchanges'
 
 export const storedPolicy = z.object({
   namespace: z.string(),
@@ -95,7 +95,8 @@ export class Policies {
     return this.#compiled().find(({ policy, pattern }) => {
       const { target = 'queues' } = policy
       if (policy.namespace !== namespace || (policy.isOperator ?? false) !== isOperator) return false
-      return (target === 'all' || kind.endsWith(target)) && (pattern.text === '' || pattern.matches(name))
+      const isTarget = target === 'all' || kind.endsWith(target) || (kind === 'streams' && target === 'queues')
+      return isTarget && (pattern.text === '' || pattern.matches(name))
     })?.policy
   }
 
@@ -116,7 +117,8 @@ export class Policies {
     if (all.length === 0) return own
     const known = this.#merged.get(own)
     if (known?.queue === queue) return known.rules
-    const kind = own.hasTwoPriorities || this.#isQuorum(queue) ? 'quorum_queues' : 'classic_queues'
+    const isQuorum = own.hasTwoPriorities || this.#isQuorum(queue)
+    const kind = own.isStream ? 'streams' : isQuorum ? 'quorum_queues' : 'classic_queues'
     const find = (isOperator: boolean) => this.find(namespaceOf(queue), own.name ?? nameOf(queue), kind, isOperator)
     const rules = [find(true), find(false)].reduce((sum, policy) => (policy ? merged(sum, policy.rules) : sum), own)
     this.#merged.set(own, { queue, rules })
@@ -139,6 +141,8 @@ export class Policies {
  */
 function merged(own: Rules, policy: Policy['rules']): Rules {
   const lower = (a: number | undefined, b: number | undefined) => (a === undefined ? b : Math.min(a, b ?? a))
+  // As in RabbitMQ, the other rules of a policy do not apply to a stream.
+  if (own.isStream) return { ...own, maxBytes: lower(own.maxBytes, policy.maxBytes || undefined) }
   return {
     ...own,
     expiresMs: lower(own.expiresMs, policy.expiresMs),

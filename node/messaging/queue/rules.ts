@@ -70,6 +70,8 @@ export const storedRules = z.object({
   keepsDeadLetters: flag,
   /** If true, as in RabbitMQ's quorum queues, a sender's priority counts only as normal or as high, from 5. */
   hasTwoPriorities: flag,
+  /** If true, the queue lends no messages. Consumers read its log by offset, and only its limits remove them. */
+  isStream: flag,
   /** If true, all messages get the default priority. */
   ignorePriority: flag,
   /** Set for a queue from a file of definitions. A client's declaration can add rules, but cannot change any. */
@@ -93,7 +95,7 @@ export function isRefusing({ overflow = 'drop-head' }: Rules): boolean {
 
 /** Whether the message must be delivered immediately or not at all, because a time to live or length limit is 0. */
 export function isImmediate(rules: Rules, expiresMs: number | undefined): boolean {
-  return expiresMs === 0 || rules.expiresMs === 0 || hasNoRoom(rules)
+  return (expiresMs === 0 && !rules.isStream) || rules.expiresMs === 0 || hasNoRoom(rules)
 }
 
 export function hasNoRoom({ maxLength, maxBytes }: Rules): boolean {
@@ -113,7 +115,8 @@ export interface Wishes extends RequestedAttributes {
 }
 
 /** Combines the sender's options with the rules of a durable queue. Returns the message's resulting attributes. */
-export function applyRules(rules: Rules, requested: Wishes): RequestedAttributes {
+export function applyRules(rules: Rules, given: Wishes): RequestedAttributes {
+  const requested = rules.isStream ? { ...given, expiresMs: undefined } : given
   const { rank, delayMs = rules.delayMs ?? 0 } = requested
   const lifeMs = Math.min(requested.expiresMs ?? Number.POSITIVE_INFINITY, rules.expiresMs ?? Number.POSITIVE_INFINITY)
   // A message that must be delivered immediately still gets a short time to live, because it needs time to reach a

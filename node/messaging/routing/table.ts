@@ -39,6 +39,8 @@ export interface Reached {
   temporary: Binding[]
   /** The delayed exchanges at which a message with a delay has stopped. */
   delayed: TopicName[]
+  /** The exchanges that the message has passed. */
+  passed: ReadonlySet<string>
   /** The choice of each consistent-hash exchange. It stays, or a second routing would duplicate the message. */
   picks: Map<string, ReadonlySet<Binding>> | undefined
   /** The destinations of all earlier routings of the message. */
@@ -160,7 +162,7 @@ export class RoutingTable {
       const alternate = found.size === 0 && (known.settings.alternate ?? this.#options.alternateOf(name))
       if (alternate) seen.add(alternate)
     }
-    const reached = { queues, temporary, delayed, picks, before: undefined }
+    const reached = { queues, temporary, delayed, passed: seen, picks, before: undefined }
     return earlier === undefined ? reached : without(reached, earlier)
   }
 
@@ -230,7 +232,7 @@ export class RoutingTable {
   }
 }
 
-function without({ queues, temporary, delayed, picks }: Reached, earlier: Reached): Reached {
+function without({ queues, temporary, delayed, passed, picks }: Reached, earlier: Reached): Reached {
   const before = {
     queues: earlier.queues.union(earlier.before?.queues ?? new Set<TopicName>()),
     temporary: [...earlier.temporary, ...(earlier.before?.temporary ?? [])],
@@ -241,6 +243,7 @@ function without({ queues, temporary, delayed, picks }: Reached, earlier: Reache
     queues: queues.difference(before.queues),
     temporary: temporary.filter(isNew),
     delayed: delayed.filter((name) => !before.delayed.includes(name)),
+    passed,
     picks,
     before,
   }

@@ -8,6 +8,8 @@ export interface SubjectAddress {
   readonly name: string
   /** If true, the message also becomes the subject's retained value. An empty body removes that value. */
   readonly retain?: boolean | undefined
+  /** If true, the message also goes to the exchange `amq.topic`. */
+  readonly isRouted?: boolean | undefined
   /** Default: 1. */
   readonly qos?: Qos | undefined
   /** Identifies the sender, for filters with `notFrom`. */

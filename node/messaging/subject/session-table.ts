@@ -19,7 +19,13 @@ const qos = z.literal([0, 1, 2]).optional()
 const texts = z.array(z.string())
 
 const storedWill = z.object({
-  subject: z.object({ name: z.string(), retain: z.boolean().optional(), qos, origin: z.string().optional() }),
+  subject: z.object({
+    name: z.string(),
+    retain: z.boolean().optional(),
+    qos,
+    origin: z.string().optional(),
+    isRouted: z.boolean().optional(),
+  }),
   headers: z.record(z.string(), z.string()),
   expiresMs: z.number().optional(),
   /** In base64. */

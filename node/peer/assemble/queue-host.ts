@@ -19,7 +19,7 @@ export function queueHostOf({ queues, groups, topics, placement, presence, host,
     bytesMax: placement.topicBytesMax,
     settingsOf: (name, isFifo) => engines.settingsOf(name, isFifo),
     rulesOf: (name) => catalog.rulesOf(name) ?? noRules,
-    isPaused: (name) => catalog.isPaused(name),
+    isPaused: (name) => catalog.isPaused(name) || catalog.rulesOf(name)?.isStream === true,
     isDraining: () => groups.isDraining,
     sendDeadLetter: async (topic, ...dead) => {
       const queue = engines.logs.open(topic)

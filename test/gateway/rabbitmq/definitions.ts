@@ -45,7 +45,7 @@ export const exported = {
   queues: [
     queue('eu', { arguments: { 'x-message-ttl': 60_000, 'x-queue-type': 'classic' } }),
     queue('rest'),
-    queue('log', { arguments: { 'x-queue-type': 'stream' }, type: 'stream' }),
+    queue('log', { arguments: { 'x-queue-type': 'rabbit_mqtt_qos0_queue' }, type: 'rabbit_mqtt_qos0_queue' }),
     queue('passing', { durable: false, auto_delete: true }),
     queue('my queue', { vhost: 'shop' }),
   ],

@@ -13,6 +13,7 @@ import { apiOf } from './api.ts'
 
 const test = suite('gateway')
 const quorum = { 'x-queue-type': 'quorum' }
+const stream = { 'x-queue-type': 'stream' }
 
 async function prepare({ use }) {
   const { clientRenewMs } = limits
@@ -150,6 +151,7 @@ testEffects(test, tables.queueArguments, prepare, {
     'low',
   ],
   'x-single-active-consumer': [true, temporary(shareOfSecond, true), 0, 2],
+  'x-max-age': ['1s', byArguments(shrinks, stream), true, false],
   'x-queue-type': ['quorum', byArguments(deliveryCount), 1, undefined],
 })
 
@@ -158,7 +160,16 @@ testEffects(test, tables.policyKeys, prepare, {
   'alternate-exchange': ['amq.fanout', byPolicy(hasAlternate), 1, 0],
 })
 
+async function readsThePast({ channel, send, given, happens }) {
+  const got = []
+  await send('a')
+  await channel.prefetch(1)
+  await channel.consume('q', (message) => got.push(message), { arguments: given })
+  return happens(() => got.length)
+}
+
 testEffects(test, tables.consumerArguments, prepare, {
+  'x-stream-offset': ['first', plain(readsThePast, stream), true, false],
   'x-priority': [1, temporary((tools) => shareOfSecond(tools, { arguments: tools.given })), 4, 2],
   'x-consumer-timeout': [100, plain(timesOut(true)), true, false],
 })
@@ -234,6 +245,13 @@ testEffects(test, tables.queryParameters, prepare, {
   page_size: [4, counted({ page: 1 }), 4, 6],
   name: ['FAN', counted({ page: 1 }), 1, 6],
   use_regex: [true, counted({ page: 1, name: '^amq\\.(Topic|\\Datch)$' }), 2, 0],
+  memory: [
+    true,
+    async (given, { ask, peer }) =>
+      'memory' in (await ask('GET', `/nodes/${peer.id}?${new URLSearchParams(given)}`))[1],
+    true,
+    false,
+  ],
   'if-empty': [true, deletes, 400, 204],
   'if-unused': [true, deletes, 400, 204],
 })

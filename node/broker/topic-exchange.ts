@@ -1,0 +1,60 @@
+/**
+ * Connects the exchange `amq.topic` with the subjects of its namespace, as RabbitMQ's MQTT plugin does. The subject
+ * `a/b` is the routing key `a.b`. A publisher's own peer stores both copies before it confirms the message.
+ */
+import type { TopicName } from '../base/types.ts'
+import { storedNameOf } from '../base/wire/namespace.ts'
+import { isSubjectName } from '../base/wire/subject.ts'
+import { sharePrefix } from './guard.ts'
+import type { Parameters } from './parameters.ts'
+import type { User } from './permissions.ts'
+
+export const topicExchange = 'amq.topic'
+/** The vhost parameter that makes every peer copy the exchange's messages to subjects. */
+const feedsSubjects = 'feeds_subjects'
+
+const swapped: Readonly<Record<string, string>> = { '.': '/', '/': '.', '+': '*' }
+
+/** Converts a subject or a filter. */
+export function routeOfSubject(name: string): string {
+  return name.replace(/[./+]/g, (character) => swapped[character] as string)
+}
+
+/** Returns the subjects that also get a message, which has passed these exchanges. */
+export function subjectsFedBy(
+  parameters: Parameters,
+  namespace: string,
+  passed: ReadonlySet<string>,
+  routes: readonly string[],
+): string[] {
+  if (!passed.has(storedNameOf(namespace, topicExchange) as TopicName)) return []
+  if (parameters.get('vhost', namespace, feedsSubjects) !== true) return []
+  return routes
+    .map((route) => route.replace(/[./]/g, (character) => swapped[character] as string))
+    .filter(isSubjectName)
+}
+
+/** Rejects with `RegistryFull`. */
+export async function feedSubjects(parameters: Parameters, namespace: string): Promise<void> {
+  if (parameters.get('vhost', namespace, feedsSubjects) !== true)
+    await parameters.set('vhost', [namespace, feedsSubjects], true)
+}
+
+/** Gives a user, for each subject, the rights that the user has for its routing key in the exchange. */
+export function withExchangeRights(user: User, parameters: Parameters): User {
+  if (user.isUnrestricted) return user
+  return {
+    name: user.name,
+    get namespaces() {
+      return user.namespaces
+    },
+    mayEnter: (namespace) => user.mayEnter(namespace),
+    // No pattern of names describes these rights, so no other user's session counts as equally permitted.
+    readPattern: () => `${topicExchange} of ${user.name}`,
+    may(right, namespace, name) {
+      if (name === topicExchange || name.startsWith(sharePrefix)) return user.may(right, namespace, name)
+      if (right === 'configure' || !user.may(right, namespace, topicExchange)) return false
+      return parameters.mayRoute(right, [user.name, namespace, topicExchange], routeOfSubject(name))
+    },
+  }
+}
