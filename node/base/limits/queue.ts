@@ -46,6 +46,8 @@ export const queueLimits = {
    * whole backlog.
    */
   queueLengthMs: 50,
+  /** A queue that stays too long is checked again this often. After that, it waits for a message or the next sweep. */
+  queueLengthRetries: 40,
   /** A queue with at most this many records is cheap to count, so it is counted again before it refuses a message. */
   queueShortLength: 1_000,
   /**

@@ -1,6 +1,7 @@
 /** What AMQP adds to the rules of the core: its arguments, headers, names and limits, through several peers. */
 import * as assert from 'uvu/assert'
 import { importDefinitions } from '../../../node/amqp.ts'
+import { limits } from '../../../node/base/limits.ts'
 import { meshOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -13,6 +14,18 @@ async function channelsOfTwoPeers(use) {
   const peers = await meshOf(use, 2)
   return Promise.all(peers.map(async (peer) => channelTo(use, await endpointOf(use, peer))))
 }
+
+test('a new queue keeps its length limit without waiting for a sweep', async ({ use }) => {
+  const { queueDutiesMs, groupSweepMs } = limits
+  use(() => Object.assign(limits, { queueDutiesMs, groupSweepMs }))
+  Object.assign(limits, { queueDutiesMs: 600_000, groupSweepMs: 600_000 })
+  const channel = await channelTo(use, await endpointOf(use))
+  await channel.assertQueue('short', { maxLength: 5 })
+  for (let n = 0; n < 10; n++) channel.sendToQueue('short', Buffer.from(`${n}`))
+  await channel.waitForConfirms()
+  await until(async () => (await channel.checkQueue('short')).messageCount === 5)
+  assert.is(textsOf(await received(channel, 'short', 5)).join(''), '56789')
+})
 
 test('a headers exchange compares application headers with their types, and no properties', async ({ use }) => {
   const channel = await channelTo(use, await endpointOf(use))

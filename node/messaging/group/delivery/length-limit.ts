@@ -38,6 +38,8 @@ export class LengthLimit {
   #out = 0
   /** `end` is the log's end offset when the queue was last measured. `againAt` is when we may measure again. */
   #measured = { end: -1, againAt: Number.NEGATIVE_INFINITY }
+  /** The checks that have found too many records since the log last grew. */
+  #retries = 0
   #isChecking = false
   #again = false
   #closed = false
@@ -104,7 +106,8 @@ export class LengthLimit {
     while (this.#again && !this.#closed) {
       this.#again = false
       await this.#measure()
-      await this.#dropOldest()
+      // A member that has just joined, or has not read the records yet, drops nothing. So look again.
+      if ((await this.#dropOldest()) && this.#retries++ < limits.queueLengthRetries) this.#again = true
       const pauseMs = Math.max(limits.queueLengthMs, this.#measured.againAt - clock.now())
       await clock.tasks.sleep(pauseMs)
     }
@@ -130,15 +133,17 @@ export class LengthLimit {
     this.#bytes = bytes
     this.#out = out
     const now = clock.now()
+    if (end !== this.#measured.end) this.#retries = 0
     this.#measured = { end, againAt: now + 4 * (now - began) }
   }
 
-  async #dropOldest(): Promise<void> {
+  /** Resolves with false if the queue is within its limits. */
+  async #dropOldest(): Promise<boolean> {
     const { settings, waiting, drop } = this.#options
     const { maxLength = 0, maxBytes = 0 } = settings
     let excess = maxLength > 0 ? this.#length - maxLength : 0
     let excessBytes = maxBytes > 0 ? this.#bytes - maxBytes : 0
-    if (excess <= 0 && excessBytes <= 0) return
+    if (excess <= 0 && excessBytes <= 0) return false
     for await (const records of waiting()) {
       const end = records.findIndex(({ bytes }) => {
         if (excess <= 0 && excessBytes <= 0) return true
@@ -147,7 +152,8 @@ export class LengthLimit {
         return false
       })
       drop(end < 0 ? records : records.slice(0, end))
-      if (end >= 0) return
+      if (end >= 0) break
     }
+    return true
   }
 }
