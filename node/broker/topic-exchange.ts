@@ -54,7 +54,7 @@ export function withExchangeRights(user: User, parameters: Parameters): User {
     may(right, namespace, name) {
       if (name === topicExchange || name.startsWith(sharePrefix)) return user.may(right, namespace, name)
       if (right === 'configure' || !user.may(right, namespace, topicExchange)) return false
-      return parameters.mayRoute(right, [user.name, namespace, topicExchange], routeOfSubject(name))
+      return parameters.mayRoute(right, [user, namespace, topicExchange], routeOfSubject(name))
     },
   }
 }

@@ -308,9 +308,8 @@ export class Connection implements Session, Conversation {
 
   /** As in RabbitMQ, a login with a password has no secret to update. */
   async #updateSecret({ newSecret }: Fields<'connection.update-secret'>, login: Login): Promise<void> {
-    const [logins, { remoteHost }] = [this.#logins, this.#client.ends]
-    const later = login.token && (await logins.logInWithToken(Buffer.from(newSecret).toString(), remoteHost))
-    if (login.token !== undefined && !logins.renew(login, later, remoteHost))
+    const [token, { remoteHost }] = [Buffer.from(newSecret).toString(), this.#client.ends]
+    if (login.token !== undefined && !(await this.#logins.renewWithToken(login, token, remoteHost)))
       throw new AmqpError('NOT_ALLOWED', 'New secret was refused by one of the backends')
     if (this.#state === 'open') this.outbox.method(0, 'connection.update-secret-ok')
   }

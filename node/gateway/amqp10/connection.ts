@@ -135,7 +135,8 @@ export class Connection implements Conversation {
     this.#about = { namespace, client: textsIn(fields) }
     client.served.identify(nameOf(this.#about.client), logins.isOpen ? undefined : login.user.name)
     const jms = openJmsClient({ broker, connection: client, login, namespace, dialect })
-    const rabbit = dialect === 'rabbitmq' ? new RabbitDialect(broker, jms.scope, login) : undefined
+    const renew = (token: string) => logins.renewWithToken(login, token, client.ends.remoteHost)
+    const rabbit = dialect === 'rabbitmq' ? new RabbitDialect(broker, jms.scope, login, renew) : undefined
     const container = new Container({ client, jms, rabbit, writer, containerId, fail: (error) => this.#fail(error) })
     this.#container = container
     const ms = Math.min(Math.max(idleTimeOut || limits.amqp10IdleMs, limits.amqp10HeartbeatMinMs), limits.amqp10IdleMs)

@@ -137,6 +137,10 @@ export class Logins {
     return true
   }
 
+  async renewWithToken(login: Login, token: string, address: string): Promise<boolean> {
+    return this.renew(login, await this.logInWithToken(token, address), address)
+  }
+
   /** Like `logIn`, for the `Authorization` header of an HTTP request, with the scheme `Basic` or `Bearer`. */
   logInWithHeader(authorization: string | undefined, address: string): Promise<Login | undefined> {
     const [, scheme = '', value = ''] = /^(Basic|Bearer) +(.*)$/i.exec(authorization ?? '') ?? []

@@ -187,9 +187,7 @@ export class Connection implements Conversation {
 
   async #renewToken({ response }: Command<'authResponse'>, login: Login): Promise<void> {
     const { logins, client } = this.#parts
-    const { remoteHost } = client.ends
-    const later = await logins.logInWithToken(response?.data?.toString() ?? '', remoteHost)
-    if (logins.renew(login, later, remoteHost)) this.#renewal = {}
+    if (await logins.renewWithToken(login, response?.data?.toString() ?? '', client.ends.remoteHost)) this.#renewal = {}
     else this.#refuse('AuthenticationError', 'the token has expired, and the new one is refused')
   }
 

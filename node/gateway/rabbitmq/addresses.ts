@@ -51,9 +51,8 @@ export async function requireVhost(broker: Broker, name: string): Promise<void> 
 
 /** Whether the client may send a message with this user id. */
 export function mayClaim({ parameters }: Broker, { user }: Login, name: string): boolean {
-  return (
-    name === user.name || user.name === '' || parameters.get('userTags', user.name)?.includes('impersonator') === true
-  )
+  const tags = user.tags ?? parameters.get('userTags', user.name)
+  return name === user.name || user.name === '' || tags?.includes('impersonator') === true
 }
 
 /** Returns the exchange and the routing key with which a message was sent. */

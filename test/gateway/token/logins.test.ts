@@ -11,7 +11,7 @@ import { serve } from '../../../node/serve.ts'
 import { acquainted, codeOf, eventsOf, meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
-import { connectTo } from '../amqp10/client.ts'
+import { connectTo, inboxOf, senderOf } from '../amqp10/client.ts'
 import { KafkaClient } from '../kafka/client.ts'
 import { changeLimits, create, produce } from '../kafka/tools.ts'
 import { Client as OpenWireClient } from '../openwire/client.ts'
@@ -197,6 +197,36 @@ test(
       update(connection, claims).catch(() => undefined)
       assert.is((await once(connection, 'error'))[0].code, 530)
     }
+  },
+  slow,
+)
+
+test(
+  "in RabbitMQ's dialect, AMQP 1.0 renews its token, and the scopes limit MQTT's routing keys",
+  async ({ use }) => {
+    changeLimits(use, { clientRenewMs: 100 })
+    const [provider, peer] = [await providerOf(use), await peerOf(use)]
+    const options = { oidc: provider.oidc, dialect: 'rabbitmq' }
+    const [address, mqtt] = [await addressOf(use, peer, 'amqp', options), await addressOf(use, peer, 'mqtt', options)]
+    const connection = await connectTo(
+      use,
+      { address },
+      { username: 'any', password: await provider.sign(inSeconds(4)) },
+    )
+    const [replies, send] = [await inboxOf(connection, '/management'), await senderOf(connection, '/management')]
+    const put = async (token) => {
+      await send({ subject: 'PUT', to: '/auth/tokens', reply_to: '$me', message_id: 1, body: Buffer.from(token) })
+      return (await replies.next()).message.subject
+    }
+    assert.is(await put(await provider.token()), '204')
+    await sleep(4_500)
+    assert.is(await put(await provider.sign({ sub: 'bob' })), '400')
+
+    const password = await provider.sign(scopesOf('write:*/amq.topic/{sub}.*'))
+    const device = await connectAsync(`mqtt://${mqtt}`, { username: 'any', password, protocolVersion: 5 })
+    use(() => device.endAsync())
+    await device.publishAsync('app/heat', '21', { qos: 1 })
+    assert.match(await device.publishAsync('bob/heat', '21', { qos: 1 }).catch(String), 'Not authorized')
   },
   slow,
 )

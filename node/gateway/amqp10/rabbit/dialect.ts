@@ -35,8 +35,11 @@ export class RabbitDialect {
   readonly broker: Broker
   readonly scope: Scope
   readonly #login: Login
+  /** Resolves with false if the token is refused. */
+  readonly renewToken: (token: string) => Promise<boolean>
 
-  constructor(broker: Broker, scope: Scope, login: Login) {
+  constructor(broker: Broker, scope: Scope, login: Login, renewToken: RabbitDialect['renewToken']) {
+    this.renewToken = renewToken
     this.broker = broker
     this.scope = scope
     this.#login = login

@@ -18,7 +18,7 @@ import { bytesOf, stringArray } from '../encode.ts'
 import { sectionCodes, sectionsIn, valueIn } from '../sections.ts'
 import { described, type Entry, type Value } from '../values.ts'
 import type { RabbitDialect } from './dialect.ts'
-import { tableOf, valueOfField } from './fields.ts'
+import { fieldValueOf, tableOf, valueOfField } from './fields.ts'
 import { fieldsOf } from './message.ts'
 
 type Answer = readonly [status: number, body?: Value]
@@ -68,7 +68,7 @@ const handlers: readonly (readonly [RegExp, Handler])[] = [
 export async function replyTo(rabbit: RabbitDialect, request: Buffer): Promise<Buffer> {
   const sections = sectionsIn(request)
   const { subject, to, messageId } = fieldsOf(sections, 'properties')
-  const body = tableOf(valueIn(sections.find(({ name }) => name === 'amqp-value:*')))
+  const body = valueIn(sections.find(({ name }) => name === 'amqp-value:*'))
   const [status, value = null] = await answerTo(rabbit, `${subject} ${to}`, body).catch(refusalOf)
   return bytesOf(
     composite('properties', { subject: String(status), correlationId: messageId }),
@@ -77,10 +77,11 @@ export async function replyTo(rabbit: RabbitDialect, request: Buffer): Promise<B
   )
 }
 
-async function answerTo(rabbit: RabbitDialect, request: string, body: Table): Promise<Answer> {
+async function answerTo(rabbit: RabbitDialect, request: string, body: Value | undefined): Promise<Answer> {
+  if (request === 'PUT /auth/tokens') return putToken(rabbit, fieldValueOf(body ?? null))
   for (const [pattern, handle] of handlers) {
     const found = pattern.exec(request)
-    if (found !== null) return handle(rabbit, found[1] ?? '', body)
+    if (found !== null) return handle(rabbit, found[1] ?? '', tableOf(body))
   }
   return [400, `the request ${request} is not supported`]
 }
@@ -121,6 +122,11 @@ async function infoOf({ scope, broker }: RabbitDialect, queue: BrokerQueue, isNe
     ['consumer_count', { type: 'uint', value: consumers }],
   ]
   return { type: 'map', value }
+}
+
+async function putToken({ renewToken }: RabbitDialect, token: unknown): Promise<Answer> {
+  const isRenewed = await renewToken(token instanceof Uint8Array ? Buffer.from(token).toString() : String(token))
+  return isRenewed ? [204] : [400, 'the new token is refused']
 }
 
 async function putQueue(rabbit: RabbitDialect, segment: string, body: Table): Promise<Answer> {
