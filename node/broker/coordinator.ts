@@ -28,6 +28,8 @@ type GroupOperation = Exclude<
 /** All other operations on a group need `read`. */
 const groupOperations: Partial<Record<GroupOperation, AclOperation>> = {
   describe: 'describe',
+  describeShare: 'describe',
+  forgetShared: 'delete',
   offsets: 'describe',
   deleteGroup: 'delete',
   deleteOffsets: 'delete',

@@ -5,7 +5,7 @@
 
 import type { TopicName } from '../base/types.ts'
 import type { Logs } from '../messaging/log-api/logs.ts'
-import { groupNameOf, subscriptionNameOf } from '../messaging/log-group/settings.ts'
+import { groupNameOf, sharePrefix, subscriptionNameOf } from '../messaging/log-group/settings.ts'
 import { Borrower, type BorrowerOptions, type LoanSink } from '../messaging/log-sharing/borrower.ts'
 import type {
   Call,
@@ -22,8 +22,9 @@ import { type WriterDescription, type WriterTerms, writersCall } from '../messag
 import { partNameOf } from '../messaging/topic/traffic.ts'
 import type { Right } from './permissions.ts'
 
+export { forKafka } from '../messaging/log/access/block-reads.ts'
 export { forAll, inherit } from '../messaging/log/catalog/inheritance.ts'
-export { type OffsetRange, OffsetSet } from '../messaging/log-progress/offset-set.ts'
+export { type OffsetRange, OffsetSet, sizeOf } from '../messaging/log-progress/offset-set.ts'
 export type { SharingRefusal } from '../messaging/log-progress/refusal.ts'
 export { SharingRefused } from '../messaging/log-progress/refusal.ts'
 export type { Borrower, Loan, LoanSink } from '../messaging/log-sharing/borrower.ts'
@@ -37,8 +38,11 @@ export class PartitionGroups {
   readonly #logs: Logs
   readonly #topic: TopicName
   readonly #require: (right: Right) => void
+  readonly #nameOf: (name: string) => string
 
-  constructor(logs: Logs, topic: TopicName, require: (right: Right) => void) {
+  /** By default, the names are those of Pulsar's subscriptions. */
+  constructor(logs: Logs, topic: TopicName, require: (right: Right) => void, prefix?: typeof sharePrefix) {
+    this.#nameOf = prefix === undefined ? groupNameOf : (name) => prefix + name
     this.#logs = logs
     this.#topic = topic
     this.#require = require
@@ -56,7 +60,7 @@ export class PartitionGroups {
         sink.onLent(loans, news)
       },
     }
-    const own = { group: groupNameOf(options.group), checksLateLoans: true }
+    const own = { group: this.#nameOf(options.group), checksLateLoans: true }
     return new Borrower(this.#logs, this.#topic, { ...options, ...own }, guarded)
   }
 
@@ -66,7 +70,7 @@ export class PartitionGroups {
   }
 
   groupFlowName(name: string, { origin = 0 }: GroupDescription): string {
-    return partNameOf(this.#topic, origin, groupNameOf(name))
+    return partNameOf(this.#topic, origin, this.#nameOf(name))
   }
 
   /** Returns a producer's registration, which takes effect when it is opened. */
@@ -75,8 +79,10 @@ export class PartitionGroups {
     return new Registration(this.#logs, this.#topic, terms, events)
   }
 
+  /** Leaves out Kafka's share groups, which the coordinator lists. */
   async list(): Promise<string[]> {
-    return (await this.#logs.sharing.ask(this.#topic, calls.listCall, {})).groups.map(subscriptionNameOf)
+    const { groups } = await this.#logs.sharing.ask(this.#topic, calls.listCall, {})
+    return groups.filter((group) => !group.startsWith(sharePrefix)).map(subscriptionNameOf)
   }
 
   async writers(): Promise<WriterDescription[]> {
@@ -94,7 +100,7 @@ export class PartitionGroups {
   }
 
   async describe(name: string): Promise<GroupDescription> {
-    return this.#logs.sharing.ask(this.#topic, calls.describeCall, { group: groupNameOf(name) })
+    return this.#logs.sharing.ask(this.#topic, calls.describeCall, { group: this.#nameOf(name) })
   }
 
   /** Resolves with false if the group exists. */
@@ -109,7 +115,7 @@ export class PartitionGroups {
   /** Creates a group at the end of the partition for a producer, which needs no permission to read. */
   async createForProducer(name: string, rules: Pick<NewGroup, 'mustExist' | 'groupsMax'>): Promise<void> {
     this.#require('write')
-    const request = { ...rules, group: groupNameOf(name), start: 'latest' } as const
+    const request = { ...rules, group: this.#nameOf(name), start: 'latest' } as const
     await this.#logs.sharing.ask(this.#topic, calls.createCall, request)
   }
 
@@ -130,6 +136,6 @@ export class PartitionGroups {
 
   #change<R extends GroupRef, A extends object>(name: string, call: Call<R, A>, request: Omit<R, 'group'>): Promise<A> {
     this.#require('read')
-    return this.#logs.sharing.ask(this.#topic, call, { ...request, group: groupNameOf(name) } as R)
+    return this.#logs.sharing.ask(this.#topic, call, { ...request, group: this.#nameOf(name) } as R)
   }
 }

@@ -11,6 +11,7 @@ import type { LogEntry } from '../messaging/log/catalog/entries.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { PartitionSizes } from '../messaging/log/retention/unacknowledged.ts'
 import type { Logs } from '../messaging/log-api/logs.ts'
+import { sharePrefix } from '../messaging/log-group/settings.ts'
 import { type AclOperation, clusterName } from './acls.ts'
 import type { Guard } from './guard.ts'
 import { PartitionGroups } from './log-groups.ts'
@@ -248,6 +249,11 @@ export class BrokerPartition {
   /** The size of this peer's replica, or undefined if this peer has no replica. */
   get localBytes(): number | undefined {
     return this.#logs.partition(this.#topic)?.bytes
+  }
+
+  /** The progress of Kafka's share groups. The gateway checks the permissions on a group itself. */
+  get shareGroups(): PartitionGroups {
+    return new PartitionGroups(this.#logs, this.#topic, this.#require, sharePrefix)
   }
 
   get moves(): PartitionMoves {

@@ -19,6 +19,17 @@ export const kafkaLimits = {
   kafkaSessionMsMin: 6 * second,
   kafkaSessionMsMax: 1_800 * second,
   kafkaTransactionMsMax: 900 * second,
+  /** The members of a share group. Further members are refused. Kafka has the same default. */
+  kafkaShareMembersMax: 200,
+  /** The share sessions of one connection, and the partitions of all of them. Further ones are refused. */
+  kafkaShareSessionsMax: 16,
+  kafkaSharePartitionsMax: 5_000,
+  /** The records that wait for the next `ShareFetch` of one session. At the limit, the peer borrows no more. */
+  kafkaShareBytesMax: 4 * MiB,
+  /** Records that a member has not fetched within about this time go back to its group. */
+  kafkaShareWaitMs: 100,
+  /** How long the records that were acquired through a peer stay locked after that peer has failed. */
+  kafkaShareLeaseMs: 10 * second,
   /** A connection without requests is closed after this time, as in Kafka. */
   kafkaIdleMs: 600 * second,
   /** The shortest time that `Produce` waits for a commit, whatever timeout the client has set. */

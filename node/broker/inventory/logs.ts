@@ -119,7 +119,7 @@ async function standingOf(logs: Logs, partition: Partition, name: string): Promi
     const asking = logs.sharing.ask(partition.topic, describeCall, { group: name }, limits.inventoryCountMs / 2)
     const described = await asking.catch(expecting(...operatingErrors, ...sharingErrors))
     const consumers = described?.consumers.map(({ id, peer, terms: { name, about }, credit, unacked }) => {
-      const protocol = about?.address === undefined ? 'grapevine' : 'Pulsar'
+      const protocol = about?.protocol ?? (about?.address === undefined ? 'grapevine' : 'Pulsar')
       const prefetch = Math.max(0, credit) + unacked
       return {
         id: about?.address ? `${about.address} ${name}` : id,

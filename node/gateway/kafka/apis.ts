@@ -1,6 +1,6 @@
 /**
  * The fields of Kafka's requests and responses. `test/gateway/kafka/generate.ts` generates this file from the message
- * definitions of Apache Kafka 4.1.1 (Apache License 2.0). `codec.ts` explains the notation.
+ * definitions of Apache Kafka 4.3.2 (Apache License 2.0). `codec.ts` explains the notation.
  */
 export const apis = {
   produce: {
@@ -147,7 +147,7 @@ export const apis = {
   listOffsets: {
     key: 2,
     min: 1,
-    max: 10,
+    max: 11,
     flexible: 6,
     request: {
       replicaId: 'int32',
@@ -1135,7 +1135,7 @@ export const apis = {
   describeLogDirs: {
     key: 35,
     min: 1,
-    max: 4,
+    max: 5,
     flexible: 2,
     request: { topics: ['[]?', { topic: 'string', partitions: '[]int32' }] },
     response: {
@@ -1158,6 +1158,7 @@ export const apis = {
           ],
           totalBytes: 'int64 from=4 default=-1',
           usableBytes: 'int64 from=4 default=-1',
+          isCordoned: 'bool from=5',
         },
       ],
     },
@@ -1323,6 +1324,531 @@ export const apis = {
         {
           name: 'string',
           partitions: ['[]', { partitionIndex: 'int32', errorCode: 'int16', errorMessage: 'string?' }],
+        },
+      ],
+    },
+  },
+  describeClientQuotas: {
+    key: 48,
+    min: 0,
+    max: 1,
+    flexible: 1,
+    request: { components: ['[]', { entityType: 'string', matchType: 'int8', match: 'string?' }], strict: 'bool' },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string?',
+      entries: [
+        '[]?',
+        {
+          entity: ['[]', { entityType: 'string', entityName: 'string?' }],
+          values: ['[]', { key: 'string', value: 'float64' }],
+        },
+      ],
+    },
+  },
+  alterClientQuotas: {
+    key: 49,
+    min: 0,
+    max: 1,
+    flexible: 1,
+    request: {
+      entries: [
+        '[]',
+        {
+          entity: ['[]', { entityType: 'string', entityName: 'string?' }],
+          ops: ['[]', { key: 'string', value: 'float64', remove: 'bool' }],
+        },
+      ],
+      validateOnly: 'bool',
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      entries: [
+        '[]',
+        {
+          errorCode: 'int16',
+          errorMessage: 'string?',
+          entity: ['[]', { entityType: 'string', entityName: 'string?' }],
+        },
+      ],
+    },
+  },
+  shareGroupHeartbeat: {
+    key: 76,
+    min: 1,
+    max: 1,
+    flexible: 0,
+    request: {
+      groupId: 'string',
+      memberId: 'string',
+      memberEpoch: 'int32',
+      rackId: 'string? default=null',
+      subscribedTopicNames: '[]string? default=null',
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string? default=null',
+      memberId: 'string? default=null',
+      memberEpoch: 'int32',
+      heartbeatIntervalMs: 'int32',
+      assignment: ['{}? default=null', { topicPartitions: ['[]', { topicId: 'uuid', partitions: '[]int32' }] }],
+    },
+  },
+  shareGroupDescribe: {
+    key: 77,
+    min: 1,
+    max: 1,
+    flexible: 0,
+    request: { groupIds: '[]string', includeAuthorizedOperations: 'bool' },
+    response: {
+      throttleTimeMs: 'int32',
+      groups: [
+        '[]',
+        {
+          errorCode: 'int16',
+          errorMessage: 'string? default=null',
+          groupId: 'string',
+          groupState: 'string',
+          groupEpoch: 'int32',
+          assignmentEpoch: 'int32',
+          assignorName: 'string',
+          members: [
+            '[]',
+            {
+              memberId: 'string',
+              rackId: 'string? default=null',
+              memberEpoch: 'int32',
+              clientId: 'string',
+              clientHost: 'string',
+              subscribedTopicNames: '[]string',
+              assignment: [
+                '{}',
+                { topicPartitions: ['[]', { topicId: 'uuid', topicName: 'string', partitions: '[]int32' }] },
+              ],
+            },
+          ],
+          authorizedOperations: 'int32 default=-2147483648',
+        },
+      ],
+    },
+  },
+  shareFetch: {
+    key: 78,
+    min: 1,
+    max: 2,
+    flexible: 0,
+    request: {
+      groupId: 'string? default=null',
+      memberId: 'string?',
+      shareSessionEpoch: 'int32',
+      maxWaitMs: 'int32',
+      minBytes: 'int32',
+      maxBytes: 'int32 default=2147483647',
+      maxRecords: 'int32',
+      batchSize: 'int32',
+      shareAcquireMode: 'int8 from=2',
+      isRenewAck: 'bool from=2',
+      topics: [
+        '[]',
+        {
+          topicId: 'uuid',
+          partitions: [
+            '[]',
+            {
+              partitionIndex: 'int32',
+              acknowledgementBatches: ['[]', { firstOffset: 'int64', lastOffset: 'int64', acknowledgeTypes: '[]int8' }],
+            },
+          ],
+        },
+      ],
+      forgottenTopicsData: ['[]', { topicId: 'uuid', partitions: '[]int32' }],
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string? default=null',
+      acquisitionLockTimeoutMs: 'int32',
+      responses: [
+        '[]',
+        {
+          topicId: 'uuid',
+          partitions: [
+            '[]',
+            {
+              partitionIndex: 'int32',
+              errorCode: 'int16',
+              errorMessage: 'string? default=null',
+              acknowledgeErrorCode: 'int16',
+              acknowledgeErrorMessage: 'string? default=null',
+              currentLeader: ['{}', { leaderId: 'int32', leaderEpoch: 'int32' }],
+              records: 'bytes?',
+              acquiredRecords: ['[]', { firstOffset: 'int64', lastOffset: 'int64', deliveryCount: 'int16' }],
+            },
+          ],
+        },
+      ],
+      nodeEndpoints: ['[]', { nodeId: 'int32', host: 'string', port: 'int32', rack: 'string? default=null' }],
+    },
+  },
+  shareAcknowledge: {
+    key: 79,
+    min: 1,
+    max: 2,
+    flexible: 0,
+    request: {
+      groupId: 'string? default=null',
+      memberId: 'string?',
+      shareSessionEpoch: 'int32',
+      isRenewAck: 'bool from=2',
+      topics: [
+        '[]',
+        {
+          topicId: 'uuid',
+          partitions: [
+            '[]',
+            {
+              partitionIndex: 'int32',
+              acknowledgementBatches: ['[]', { firstOffset: 'int64', lastOffset: 'int64', acknowledgeTypes: '[]int8' }],
+            },
+          ],
+        },
+      ],
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string? default=null',
+      acquisitionLockTimeoutMs: 'int32 from=2',
+      responses: [
+        '[]',
+        {
+          topicId: 'uuid',
+          partitions: [
+            '[]',
+            {
+              partitionIndex: 'int32',
+              errorCode: 'int16',
+              errorMessage: 'string? default=null',
+              currentLeader: ['{}', { leaderId: 'int32', leaderEpoch: 'int32' }],
+            },
+          ],
+        },
+      ],
+      nodeEndpoints: ['[]', { nodeId: 'int32', host: 'string', port: 'int32', rack: 'string? default=null' }],
+    },
+  },
+  describeShareGroupOffsets: {
+    key: 90,
+    min: 0,
+    max: 1,
+    flexible: 0,
+    request: { groups: ['[]', { groupId: 'string', topics: ['[]?', { topicName: 'string', partitions: '[]int32' }] }] },
+    response: {
+      throttleTimeMs: 'int32',
+      groups: [
+        '[]',
+        {
+          groupId: 'string',
+          topics: [
+            '[]',
+            {
+              topicName: 'string',
+              topicId: 'uuid',
+              partitions: [
+                '[]',
+                {
+                  partitionIndex: 'int32',
+                  startOffset: 'int64',
+                  leaderEpoch: 'int32',
+                  lag: 'int64 from=1 default=-1',
+                  errorCode: 'int16',
+                  errorMessage: 'string? default=null',
+                },
+              ],
+            },
+          ],
+          errorCode: 'int16',
+          errorMessage: 'string? default=null',
+        },
+      ],
+    },
+  },
+  alterShareGroupOffsets: {
+    key: 91,
+    min: 0,
+    max: 0,
+    flexible: 0,
+    request: {
+      groupId: 'string',
+      topics: ['[]', { topicName: 'string', partitions: ['[]', { partitionIndex: 'int32', startOffset: 'int64' }] }],
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string? default=null',
+      responses: [
+        '[]',
+        {
+          topicName: 'string',
+          topicId: 'uuid',
+          partitions: ['[]', { partitionIndex: 'int32', errorCode: 'int16', errorMessage: 'string? default=null' }],
+        },
+      ],
+    },
+  },
+  deleteShareGroupOffsets: {
+    key: 92,
+    min: 0,
+    max: 0,
+    flexible: 0,
+    request: { groupId: 'string', topics: ['[]', { topicName: 'string' }] },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string? default=null',
+      responses: [
+        '[]',
+        { topicName: 'string', topicId: 'uuid', errorCode: 'int16', errorMessage: 'string? default=null' },
+      ],
+    },
+  },
+  writeTxnMarkers: {
+    key: 27,
+    min: 1,
+    max: 2,
+    flexible: 1,
+    request: {
+      markers: [
+        '[]',
+        {
+          producerId: 'int64',
+          producerEpoch: 'int16',
+          transactionResult: 'bool',
+          topics: ['[]', { name: 'string', partitionIndexes: '[]int32' }],
+          coordinatorEpoch: 'int32',
+          transactionVersion: 'int8 from=2',
+        },
+      ],
+    },
+    response: {
+      markers: [
+        '[]',
+        {
+          producerId: 'int64',
+          topics: ['[]', { name: 'string', partitions: ['[]', { partitionIndex: 'int32', errorCode: 'int16' }] }],
+        },
+      ],
+    },
+  },
+  updateFeatures: {
+    key: 57,
+    min: 0,
+    max: 2,
+    flexible: 0,
+    request: {
+      timeoutMs: 'int32 default=60000',
+      featureUpdates: [
+        '[]',
+        {
+          feature: 'string',
+          maxVersionLevel: 'int16',
+          allowDowngrade: 'bool to=0',
+          upgradeType: 'int8 from=1 default=1',
+        },
+      ],
+      validateOnly: 'bool from=1',
+    },
+    response: {
+      throttleTimeMs: 'int32',
+      errorCode: 'int16',
+      errorMessage: 'string?',
+      results: ['[] to=1', { feature: 'string', errorCode: 'int16', errorMessage: 'string?' }],
+    },
+  },
+  createDelegationToken: {
+    key: 38,
+    min: 1,
+    max: 3,
+    flexible: 2,
+    request: {
+      ownerPrincipalType: 'string? from=3',
+      ownerPrincipalName: 'string? from=3',
+      renewers: ['[]', { principalType: 'string', principalName: 'string' }],
+      maxLifetimeMs: 'int64',
+    },
+    response: {
+      errorCode: 'int16',
+      principalType: 'string',
+      principalName: 'string',
+      tokenRequesterPrincipalType: 'string from=3',
+      tokenRequesterPrincipalName: 'string from=3',
+      issueTimestampMs: 'int64',
+      expiryTimestampMs: 'int64',
+      maxTimestampMs: 'int64',
+      tokenId: 'string',
+      hmac: 'bytes',
+      throttleTimeMs: 'int32',
+    },
+  },
+  renewDelegationToken: {
+    key: 39,
+    min: 1,
+    max: 2,
+    flexible: 2,
+    request: { hmac: 'bytes', renewPeriodMs: 'int64' },
+    response: { errorCode: 'int16', expiryTimestampMs: 'int64', throttleTimeMs: 'int32' },
+  },
+  expireDelegationToken: {
+    key: 40,
+    min: 1,
+    max: 2,
+    flexible: 2,
+    request: { hmac: 'bytes', expiryTimePeriodMs: 'int64' },
+    response: { errorCode: 'int16', expiryTimestampMs: 'int64', throttleTimeMs: 'int32' },
+  },
+  describeDelegationToken: {
+    key: 41,
+    min: 1,
+    max: 3,
+    flexible: 2,
+    request: { owners: ['[]?', { principalType: 'string', principalName: 'string' }] },
+    response: {
+      errorCode: 'int16',
+      tokens: [
+        '[]',
+        {
+          principalType: 'string',
+          principalName: 'string',
+          tokenRequesterPrincipalType: 'string from=3',
+          tokenRequesterPrincipalName: 'string from=3',
+          issueTimestamp: 'int64',
+          expiryTimestamp: 'int64',
+          maxTimestamp: 'int64',
+          tokenId: 'string',
+          hmac: 'bytes',
+          renewers: ['[]', { principalType: 'string', principalName: 'string' }],
+        },
+      ],
+      throttleTimeMs: 'int32',
+    },
+  },
+  unregisterBroker: {
+    key: 64,
+    min: 0,
+    max: 0,
+    flexible: 0,
+    request: { brokerId: 'int32' },
+    response: { throttleTimeMs: 'int32', errorCode: 'int16', errorMessage: 'string?' },
+  },
+  addRaftVoter: {
+    key: 80,
+    min: 0,
+    max: 1,
+    flexible: 0,
+    request: {
+      clusterId: 'string?',
+      timeoutMs: 'int32',
+      voterId: 'int32',
+      voterDirectoryId: 'uuid',
+      listeners: ['[]', { name: 'string', host: 'string', port: 'uint16' }],
+      ackWhenCommitted: 'bool from=1 default=true',
+    },
+    response: { throttleTimeMs: 'int32', errorCode: 'int16', errorMessage: 'string?' },
+  },
+  removeRaftVoter: {
+    key: 81,
+    min: 0,
+    max: 0,
+    flexible: 0,
+    request: { clusterId: 'string?', voterId: 'int32', voterDirectoryId: 'uuid' },
+    response: { throttleTimeMs: 'int32', errorCode: 'int16', errorMessage: 'string?' },
+  },
+  streamsGroupDescribe: {
+    key: 89,
+    min: 0,
+    max: 0,
+    flexible: 0,
+    request: { groupIds: '[]string', includeAuthorizedOperations: 'bool' },
+    response: {
+      throttleTimeMs: 'int32',
+      groups: [
+        '[]',
+        {
+          errorCode: 'int16',
+          errorMessage: 'string? default=null',
+          groupId: 'string',
+          groupState: 'string',
+          groupEpoch: 'int32',
+          assignmentEpoch: 'int32',
+          topology: [
+            '{}? default=null',
+            {
+              epoch: 'int32',
+              subtopologies: [
+                '[]? default=null',
+                {
+                  subtopologyId: 'string',
+                  sourceTopics: '[]string',
+                  repartitionSinkTopics: '[]string',
+                  stateChangelogTopics: [
+                    '[]',
+                    {
+                      name: 'string',
+                      partitions: 'int32',
+                      replicationFactor: 'int16',
+                      topicConfigs: ['[]', { key: 'string', value: 'string' }],
+                    },
+                  ],
+                  repartitionSourceTopics: [
+                    '[]',
+                    {
+                      name: 'string',
+                      partitions: 'int32',
+                      replicationFactor: 'int16',
+                      topicConfigs: ['[]', { key: 'string', value: 'string' }],
+                    },
+                  ],
+                },
+              ],
+            },
+          ],
+          members: [
+            '[]',
+            {
+              memberId: 'string',
+              memberEpoch: 'int32',
+              instanceId: 'string? default=null',
+              rackId: 'string? default=null',
+              clientId: 'string',
+              clientHost: 'string',
+              topologyEpoch: 'int32',
+              processId: 'string',
+              userEndpoint: ['{}? default=null', { host: 'string', port: 'uint16' }],
+              clientTags: ['[]', { key: 'string', value: 'string' }],
+              taskOffsets: ['[]', { subtopologyId: 'string', partition: 'int32', offset: 'int64' }],
+              taskEndOffsets: ['[]', { subtopologyId: 'string', partition: 'int32', offset: 'int64' }],
+              assignment: [
+                '{}',
+                {
+                  activeTasks: ['[]', { subtopologyId: 'string', partitions: '[]int32' }],
+                  standbyTasks: ['[]', { subtopologyId: 'string', partitions: '[]int32' }],
+                  warmupTasks: ['[]', { subtopologyId: 'string', partitions: '[]int32' }],
+                },
+              ],
+              targetAssignment: [
+                '{}',
+                {
+                  activeTasks: ['[]', { subtopologyId: 'string', partitions: '[]int32' }],
+                  standbyTasks: ['[]', { subtopologyId: 'string', partitions: '[]int32' }],
+                  warmupTasks: ['[]', { subtopologyId: 'string', partitions: '[]int32' }],
+                },
+              ],
+              isClassic: 'bool',
+            },
+          ],
+          authorizedOperations: 'int32 default=-2147483648',
         },
       ],
     },

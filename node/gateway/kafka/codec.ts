@@ -74,6 +74,11 @@ const fixed: Readonly<Record<string, Coder>> = {
   uint16: { initial: 0, read: (input) => input.short(), write: (out, value: number) => out.short(value) },
   int32: { initial: 0, read: (input) => input.long() | 0, write: (out, value: number) => out.long(value >>> 0) },
   int64: { initial: 0, read: (input) => input.int64(), write: (out, value: number) => out.int64(value) },
+  float64: {
+    initial: 0,
+    read: (input) => input.raw(8).readDoubleBE(),
+    write: (out, value: number) => out.float64(value),
+  },
   uuid: {
     initial: noUuid,
     read: (input) => input.raw(16).toString('hex'),

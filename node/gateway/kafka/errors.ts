@@ -5,6 +5,7 @@ import { BlockCorrupt } from '../../base/wire/block.ts'
 import { BlockTooLarge } from '../../base/wire/block-compression.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { BrokerError } from '../../broker/errors.ts'
+import { SharingRefused } from '../../broker/log-groups.ts'
 import {
   type BlockRefusal,
   BlockRefused,
@@ -60,6 +61,7 @@ export const codes = {
   KAFKA_STORAGE_ERROR: 56,
   LOG_DIR_NOT_FOUND: 57,
   SASL_AUTHENTICATION_FAILED: 58,
+  DELEGATION_TOKEN_AUTH_DISABLED: 61,
   NON_EMPTY_GROUP: 68,
   GROUP_ID_NOT_FOUND: 69,
   FETCH_SESSION_ID_NOT_FOUND: 70,
@@ -78,6 +80,7 @@ export const codes = {
   RESOURCE_NOT_FOUND: 91,
   DUPLICATE_RESOURCE: 92,
   UNACCEPTABLE_CREDENTIAL: 93,
+  INVALID_UPDATE_VERSION: 95,
   UNKNOWN_TOPIC_ID: 100,
   TRANSACTIONAL_ID_NOT_FOUND: 105,
   FENCED_MEMBER_EPOCH: 110,
@@ -86,7 +89,11 @@ export const codes = {
   STALE_MEMBER_EPOCH: 113,
   UNSUPPORTED_ENDPOINT_TYPE: 115,
   TRANSACTION_ABORTABLE: 120,
+  INVALID_RECORD_STATE: 121,
+  SHARE_SESSION_NOT_FOUND: 122,
+  INVALID_SHARE_SESSION_EPOCH: 123,
   INVALID_REGULAR_EXPRESSION: 128,
+  SHARE_SESSION_LIMIT_REACHED: 133,
 } as const
 export type CodeName = keyof typeof codes
 
@@ -191,6 +198,7 @@ export function isFailure(outcome: object): outcome is Failure {
 function codeNameOf(error: unknown): CodeName {
   if (error instanceof KafkaError) return error.code
   if (error instanceof CoordinatorRefused) return ofCoordinatorRefusal[error.refusal]
+  if (error instanceof SharingRefused) return ofSharing(error)
   if (error instanceof TurnRefused) return 'NOT_LEADER_OR_FOLLOWER'
   if (error instanceof BlockCorrupt) return 'CORRUPT_MESSAGE'
   if (error instanceof BlockTooLarge) return 'MESSAGE_TOO_LARGE'
@@ -198,6 +206,12 @@ function codeNameOf(error: unknown): CodeName {
   if (error instanceof BrokerError) return ofBroker(error)
   if (isError(error)) return ofCore[error.code] ?? 'UNKNOWN_SERVER_ERROR'
   throw error
+}
+
+/** A consumer that has lost its place has also lost its locks, as after a change of leader in Kafka. */
+function ofSharing({ refusal }: SharingRefused): CodeName {
+  if (refusal === 'in-use') return 'NON_EMPTY_GROUP'
+  return refusal === 'full' ? 'GROUP_MAX_SIZE_REACHED' : 'NOT_LEADER_OR_FOLLOWER'
 }
 
 function ofBroker({ refusal, subject: { kind } }: BrokerError): CodeName {

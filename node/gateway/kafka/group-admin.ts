@@ -3,6 +3,7 @@ import { clusterName } from '../../broker/acls.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
 import { byTopic } from './member-data.ts'
 import { bitsOf, each, type Handlers, ifCoordinator, type Session, uuidOf } from './session.ts'
+import { deleteShareGroup } from './share/admin.ts'
 
 const memberTypes = { classic: 0, consumer: 1 } as const
 
@@ -102,15 +103,17 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
 
     deleteGroups: async ({ groupsNames }, { session }) => ({
       results: await each([...new Set(groupsNames)], async (groupId) => {
+        const deleted = await attempt(() => session.coordinator.forGroup(groupId, 'deleteGroup', {}), ofCoordinator)
+        const isShared = isFailure(deleted) && deleted.errorCode === codes.INCONSISTENT_GROUP_PROTOCOL
         return {
           groupId,
-          ...(await attempt(() => session.coordinator.forGroup(groupId, 'deleteGroup', {}), ofCoordinator)),
+          ...(isShared ? await attempt(() => deleteShareGroup(session, groupId), ofCoordinator) : deleted),
         }
       }),
     }),
   }
 
-function operationsOn({ scope }: Session, group: string): number {
+export function operationsOn({ scope }: Session, group: string): number {
   return bitsOf(
     ...(['read', 'describe', 'delete'] as const).filter((each) => scope.coordinator.may('group', group, each)),
   )

@@ -15,6 +15,7 @@ export const groupHandlers: Handlers<
     const { memberId, groupInstanceId, sessionTimeoutMs: sessionMs, protocolType } = request
     const rebalanceMs = request.rebalanceTimeoutMs < 0 ? sessionMs : request.rebalanceTimeoutMs
     const joined = await attempt(() => {
+      session.coordinator.require('group', request.groupId, 'read')
       const min = brokerLimitOf(session, 'group.min.session.timeout.ms', limits.kafkaSessionMsMin)
       const max = brokerLimitOf(session, 'group.max.session.timeout.ms', limits.kafkaSessionMsMax)
       if (sessionMs < min || sessionMs > max) fail('INVALID_SESSION_TIMEOUT')
@@ -142,7 +143,7 @@ export const groupHandlers: Handlers<
   },
 }
 
-function infoOf({ session, clientId }: Call, id: string, instance: string | null) {
+export function infoOf({ session, clientId }: Call, id: string, instance: string | null) {
   if (Math.max(id.length, instance?.length ?? 0) > limits.kafkaNameCharsMax)
     fail('INVALID_REQUEST', 'a member id is too long')
   const client = clientId.slice(0, limits.kafkaNameCharsMax)

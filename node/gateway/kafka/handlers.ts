@@ -1,11 +1,14 @@
 /** The table of requests that a client may send after its login, and the versions that the peer advertises. */
+import { absentHandlers } from './absent.ts'
 import { aclHandlers } from './acls.ts'
 import { apis } from './apis.ts'
 import type { ApiName, Response } from './codec.ts'
 import { configAdminHandlers } from './config-admin.ts'
+import { featureHandlers, features } from './features.ts'
 import { fetchHandlers } from './fetch.ts'
 import { groupAdminHandlers } from './group-admin.ts'
 import { groupHandlers } from './groups.ts'
+import { markerHandlers } from './markers.ts'
 import { metadataHandlers } from './metadata.ts'
 import { offsetHandlers } from './offsets.ts'
 import { produceHandlers } from './produce.ts'
@@ -13,6 +16,9 @@ import { reassignmentHandlers } from './reassignments.ts'
 import { replicaAdminHandlers } from './replica-admin.ts'
 import { scramHandlers } from './scram-admin.ts'
 import type { Handlers } from './session.ts'
+import { shareAdminHandlers } from './share/admin.ts'
+import { shareFetchHandlers } from './share/fetch.ts'
+import { shareGroupHandlers } from './share/groups.ts'
 import { topicAdminHandlers } from './topic-admin.ts'
 import { transactionHandlers } from './transactions.ts'
 
@@ -25,6 +31,7 @@ export const handlers: Handlers<SessionApi> = {
   ...groupHandlers,
   ...offsetHandlers,
   ...transactionHandlers,
+  ...markerHandlers,
   ...groupAdminHandlers,
   ...topicAdminHandlers,
   ...configAdminHandlers,
@@ -32,17 +39,16 @@ export const handlers: Handlers<SessionApi> = {
   ...scramHandlers,
   ...replicaAdminHandlers,
   ...reassignmentHandlers,
+  ...shareGroupHandlers,
+  ...shareFetchHandlers,
+  ...shareAdminHandlers,
+  ...featureHandlers,
+  ...absentHandlers,
 }
 
 export const apiNames: ReadonlyMap<number, ApiName> = new Map(
   Object.entries(apis).map(([name, { key }]) => [key, name as ApiName]),
 )
-
-/** Clients use KIP-848 and KIP-890 only if the cluster announces these features. */
-const features = [
-  { name: 'group.version', level: 1 },
-  { name: 'transaction.version', level: 2 },
-]
 
 export const versions: Response<'apiVersions'> = {
   // Like Kafka, advertise `Produce` from version 0. Otherwise librdkafka turns compression off. No client that can read

@@ -85,7 +85,7 @@ export const metadataHandlers: Handlers<
     const find = async (name: string) => {
       const found = await attempt(async () => {
         if (keyType !== groupKeys && keyType !== transactionKeys)
-          fail('INVALID_REQUEST', 'share groups are not supported')
+          fail('INVALID_REQUEST', 'only groups and transactions have a coordinator')
         scope.coordinator.require(keyType === groupKeys ? 'group' : 'transaction', name, 'describe')
         return cluster.coordinator(scope, client.ends)
       }, ofCoordinator)

@@ -67,11 +67,12 @@ const harmless = (note: string, given = anyText, synonym?: string): Config => ({
 })
 const refused = (note: string): Config => ({ ...anyText, ...kit.refused(note) })
 const all = (names: string, config: Config) => Object.fromEntries(names.split(/\s+/).map((name) => [name, config]))
-const headingOf = (title: string) => ({ system: 'Kafka', version: '4.1.1', title })
+const headingOf = (title: string) => ({ system: 'Kafka', version: '4.3.2', title })
 
 const files = 'Peers lay out their own files.'
 const syncs = 'Every batch is synced before it is confirmed.'
 const throttles = 'Peers pace their own replication.'
+const assigns = 'The coordinator assigns partitions at once.'
 const noTiers = 'There is no tiered storage.'
 const throttled = listOf('', /^(\*|\d+:\d+)$/)
 
@@ -130,6 +131,18 @@ const topicDefaults = Object.values(topicConfigs.rows).flatMap(({ synonym, ...co
 )
 const isStatic = 'Kafka reads this config only from its file.'
 
+const startOfShares = values('string', 'latest', (text) =>
+  ['latest', 'earliest'].includes(text) || durationIn(text) !== undefined ? text : undefined,
+)
+
+/** Returns the milliseconds of a text such as `by_duration:P1DT2H`. */
+export function durationIn(text: string): number | undefined {
+  const pattern =
+    /^by_duration:P(?=.)(?:(\d{1,9})D)?(?:T(?=.)(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,9}(?:\.\d{1,9})?)S)?)?$/i
+  const parts = pattern.exec(text)?.slice(1)
+  return parts && [86_400, 3_600, 60, 1].reduce((ms, seconds, at) => ms + 1_000 * seconds * Number(parts[at] ?? 0), 0)
+}
+
 export const brokerConfigs = new kit.OptionTable<Record<string, Config>>(headingOf('Broker configs that can be set'), {
   ...Object.fromEntries(topicDefaults),
   'auto.create.topics.enable': honoured(flag(true), undefined, isStatic),
@@ -137,6 +150,9 @@ export const brokerConfigs = new kit.OptionTable<Record<string, Config>>(heading
   'default.replication.factor': honoured(whole('int', 3, 1, 5), undefined, isStatic),
   'group.min.session.timeout.ms': honoured(whole('int', limits.kafkaSessionMsMin, 1), undefined, isStatic),
   'group.max.session.timeout.ms': honoured(whole('int', limits.kafkaSessionMsMax, 1), undefined, isStatic),
+  'group.share.record.lock.duration.ms': honoured(whole('int', 30_000, 1_000, 3_600_000), undefined, isStatic),
+  'group.share.delivery.count.limit': honoured(whole('int', 5, 2, 10), undefined, isStatic),
+  'group.share.partition.max.record.locks': honoured(whole('int', 2_000, 100, 10_000), undefined, isStatic),
   'transaction.max.timeout.ms': honoured(whole('int', limits.kafkaTransactionMsMax, 1), undefined, isStatic),
   ...all(
     `background.threads log.cleaner.backoff.ms log.cleaner.dedupe.buffer.size log.cleaner.io.buffer.load.factor
@@ -178,9 +194,22 @@ export const brokerConfigs = new kit.OptionTable<Record<string, Config>>(heading
 export const groupConfigs = new kit.OptionTable<Record<string, Config>>(headingOf('Group configs'), {
   'consumer.session.timeout.ms': honoured(whole('int', limits.coordinatorSessionMs, 45_000, 60_000)),
   'consumer.heartbeat.interval.ms': honoured(whole('int', limits.coordinatorBeatMs, 5_000, 15_000)),
+  'share.session.timeout.ms': honoured(whole('int', limits.coordinatorSessionMs, 45_000, 60_000)),
+  'share.heartbeat.interval.ms': honoured(whole('int', limits.coordinatorBeatMs, 5_000, 15_000)),
+  'share.auto.offset.reset': honoured(startOfShares),
+  'share.isolation.level': honoured(oneOf('read_uncommitted', 'read_committed')),
+  'share.record.lock.duration.ms': honoured(whole('int', 30_000, 15_000, 60_000)),
+  'share.delivery.count.limit': honoured(whole('int', 5, 2, 10)),
+  'share.partition.max.record.locks': honoured(whole('int', 2_000, 100, 4_000)),
+  'share.renew.acknowledge.enable': honoured(flag(true)),
   ...all(
-    `share.auto.offset.reset share.heartbeat.interval.ms share.isolation.level share.record.lock.duration.ms
-    share.session.timeout.ms streams.heartbeat.interval.ms streams.num.standby.replicas streams.session.timeout.ms`,
-    refused('There are no share groups and no streams groups.'),
+    'consumer.assignment.interval.ms share.assignment.interval.ms',
+    harmless(assigns, whole('int', 1_000, 0, 15_000)),
+  ),
+  ...all('consumer.assignor.offload.enable share.assignor.offload.enable', harmless(assigns, flag(true))),
+  ...all(
+    `streams.assignment.interval.ms streams.assignor.offload.enable streams.heartbeat.interval.ms
+    streams.initial.rebalance.delay.ms streams.num.standby.replicas streams.session.timeout.ms`,
+    refused('There are no streams groups.'),
   ),
 })

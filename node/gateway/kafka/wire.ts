@@ -48,6 +48,11 @@ export class Writer extends ByteWriter {
     this.raw(this.#scratch)
   }
 
+  float64(value: number): void {
+    this.#scratch.writeDoubleBE(value)
+    this.raw(this.#scratch)
+  }
+
   varint(value: number): void {
     let rest = value
     for (; rest >= 128; rest = Math.floor(rest / 128)) this.octet((rest % 128) | 128)

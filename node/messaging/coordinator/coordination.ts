@@ -5,6 +5,7 @@
  *
  * - `state.ts` has the operations, and `journal.ts` stores their changes.
  * - `classic-group.ts` and `assigned-group.ts` are the two kinds of group, and `offsets.ts` has their offsets.
+ * - `share-groups.ts` has the members of share groups.
  * - `transactions.ts` commits and aborts transactions.
  * - `takeover.ts` merges two coordinators when their clusters meet.
  */
@@ -53,7 +54,14 @@ const operationCall: LeaderCall<Asked, Outcome> = { name: 'coordinate' }
  * These frequent operations are answered without a commit if nothing has changed. A coordinator that no longer hears a
  * majority must commit for them too, so it stops answering before another voter can replace it.
  */
-const unconfirmed: readonly Operation[] = ['heartbeat', 'beat', 'addPartitions', 'latestTransaction', 'groupsOn']
+const unconfirmed: readonly Operation[] = [
+  'heartbeat',
+  'beat',
+  'shareBeat',
+  'addPartitions',
+  'latestTransaction',
+  'groupsOn',
+]
 /** These operations wait for a takeover, because they depend on the superseded coordinator's state. */
 const afterTakeover: readonly Operation[] = [
   'offsets',
@@ -190,7 +198,7 @@ export class Coordination {
       outcome = { refusal: error.refusal }
     }
     // A heartbeat depends only on its own group, so it does not wait for the commits of other requests.
-    const isHeartbeat = operation === 'heartbeat' || operation === 'beat'
+    const isHeartbeat = operation === 'heartbeat' || operation === 'beat' || operation === 'shareBeat'
     const isPending = isHeartbeat ? !state.isSaved(request as { group: string }) : journal.isDirty
     const isSure = unconfirmed.includes(operation) && this.#logs.hearsMajority(partition)
     if (isPending || 'refusal' in outcome || !isSure) await journal.confirmed()

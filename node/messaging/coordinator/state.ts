@@ -27,6 +27,7 @@ import type { Journal, JournalRecord } from './journal.ts'
 import { type MemberInfo, type MemberRef, type PartitionKey, placeOf } from './member.ts'
 import { type CommittedOffset, Offsets, offsetPrefix, type StoredOffset } from './offsets.ts'
 import { CoordinatorRefused, refuse } from './refusal.ts'
+import { type ShareBeat, ShareGroups, type StoredShareGroup, shareGroupPrefix } from './share-groups.ts'
 import {
   type NumberedRef,
   type ProducerRef,
@@ -80,6 +81,7 @@ export class CoordinatorState {
   readonly #groups = new Map<string, Known>()
   readonly #offsets = new Offsets()
   readonly #transactions: Transactions
+  readonly #shares: ShareGroups
   #sweptAt: number
 
   constructor(parts: StateParts, journal: Journal, records: ReadonlyMap<string, unknown>) {
@@ -87,8 +89,10 @@ export class CoordinatorState {
     this.#journal = journal
     this.#sweptAt = parts.steady.now()
     this.#transactions = new Transactions({ ...parts, journal, offsets: this.#offsets })
+    this.#shares = new ShareGroups(parts, journal)
     for (const [key, value] of records) {
       if (key.startsWith(offsetPrefix)) this.#offsets.restore(value)
+      else if (key.startsWith(shareGroupPrefix)) this.#shares.restore(value as StoredShareGroup)
       else if (key.startsWith(transactionPrefix)) this.#transactions.restore(value)
       else if (key.startsWith(groupPrefix)) this.#restore(key.slice(groupPrefix.length), value as StoredGroup)
     }
@@ -124,15 +128,39 @@ export class CoordinatorState {
     if (beat.pattern) this.#parts.logsOf(name, { names: [], pattern: beat.pattern })
     const group = this.#groups.get(name)?.group
     if (group instanceof AssignedGroup) return group.heartbeat(beat)
+    if (this.#shares.has(name)) refuse('other-protocol')
     if (beat.generation !== 0) refuse(group?.isEmpty === false ? 'other-protocol' : 'unknown-member')
     const stored = group?.isEmpty === false ? upgraded(group.stored) : undefined
     group?.close()
     return this.#addAssigned(name, stored).heartbeat(beat)
   }
 
+  /** The heartbeat of a share group's member. It also joins and leaves the group. */
+  shareBeat({ group, ...beat }: Named & ShareBeat): HeartbeatAnswer {
+    if (this.#groups.has(group) && !this.#shares.has(group)) refuse('no-group')
+    return this.#shares.heartbeat(group, beat)
+  }
+
+  describeShare({ group }: Named): StoredShareGroup {
+    return this.#shares.describe(group)
+  }
+
+  /** Notes that a share group without members is about to get a position in these logs. Creates a missing group. */
+  addShared({ group, logs }: Named & { logs: readonly string[] }): None {
+    if (this.#groups.has(group) && !this.#shares.has(group)) refuse('no-group')
+    this.#shares.addLogs(group, logs)
+    return {}
+  }
+
+  /** Notes that a share group without members has no position in these logs. With `isDeleted`, also deletes the group. */
+  forgetShared({ group, logs, isDeleted }: Named & { logs: readonly string[]; isDeleted: boolean }): None {
+    this.#shares.removeLogs(group, logs, isDeleted)
+    return {}
+  }
+
   /** Whether the group's last change is committed. */
   isSaved({ group }: Named): boolean {
-    return this.#journal.hasCommitted(this.#groups.get(group)?.written ?? 0)
+    return this.#journal.hasCommitted(Math.max(this.#groups.get(group)?.written ?? 0, this.#shares.writtenOf(group)))
   }
 
   leave({ group, ...member }: Named & Omit<MemberRef, 'generation'>): None {
@@ -174,13 +202,12 @@ export class CoordinatorState {
 
   list({ prefix }: { prefix: string }): { groups: (Named & { type: string; state: string; protocolType: string })[] } {
     const groups = [...this.#groups].filter(([name]) => name.startsWith(prefix))
-    return {
-      groups: groups.map(([group, known]) => {
-        const stored = shown(known.group)
-        const protocolType = stored.type === 'classic' ? stored.protocolType : 'consumer'
-        return { group, type: stored.type, state: stored.state, protocolType }
-      }),
-    }
+    const listed = groups.map(([group, known]) => {
+      const stored = shown(known.group)
+      const protocolType = stored.type === 'classic' ? stored.protocolType : 'consumer'
+      return { group, type: stored.type, state: stored.state, protocolType }
+    })
+    return { groups: [...listed, ...this.#shares.list(prefix)] }
   }
 
   /** Lists the groups that have offsets in the log with this id, or members that read it. */
@@ -200,7 +227,9 @@ export class CoordinatorState {
     return { groups: used.slice(0, limits.logGroupsListedMax) }
   }
 
+  /** Refuses a share group with `other-protocol`, because its positions in the partitions must be deleted first. */
   deleteGroup({ group }: Named): None {
+    if (this.#shares.has(group)) refuse('other-protocol')
     if (!(this.#groups.get(group)?.group ?? refuse('no-group')).isEmpty) refuse('not-empty')
     this.#removeOffsets(group, () => true)
     this.#forget(group)
@@ -247,6 +276,7 @@ export class CoordinatorState {
     for (const [key, value] of records) {
       if (key.startsWith(transactionPrefix)) this.#transactions.adopt(value as StoredTransaction, log)
       else if (key.startsWith(offsetPrefix)) this.#adoptOffset(value as StoredOffset)
+      else if (key.startsWith(shareGroupPrefix)) this.#shares.adopt(value as StoredShareGroup)
     }
   }
 
@@ -254,9 +284,11 @@ export class CoordinatorState {
   tick(): void {
     for (const { group } of this.#groups.values()) if (!group.isEmpty) group.tick()
     this.#transactions.tick()
+    this.#shares.tick()
     if (this.#parts.steady.now() - this.#sweptAt < limits.coordinatorSweepMs) return
     this.#sweptAt = this.#parts.steady.now()
     this.#transactions.sweep()
+    this.#shares.sweep()
     for (const [name, known] of this.#groups) this.#sweep(name, known)
   }
 
@@ -296,6 +328,7 @@ export class CoordinatorState {
   #makeRoom(name: string, offsets: readonly CommittedOffset[]): void {
     this.#offsets.checkRoom(name, offsets)
     if (this.#groups.has(name)) return
+    if (this.#shares.has(name)) refuse('no-group')
     this.#classic(name)
     this.#save(name)
   }
@@ -316,6 +349,7 @@ export class CoordinatorState {
   /** Returns the classic group with this name. An empty group of the other kind is converted, and keeps its offsets. */
   #classic(name: string): ClassicGroup {
     const group = this.#groups.get(name)?.group
+    if (this.#shares.has(name)) refuse('other-protocol')
     return group instanceof ClassicGroup ? group : this.#addClassic(name)
   }
 

@@ -13,6 +13,7 @@ const rules: { [O in Operation]?: (request: RequestOf<O>) => string[] } = {
   // A static member's late request to join would replace the member itself.
   join: ({ group, id, instance }) => ofMember(group, instance ?? id),
   beat: ({ group, id }) => ofMember(group, id),
+  shareBeat: ({ group, id }) => ofMember(group, id),
   commit: ({ group, member, offsets }) =>
     member.id === ''
       ? ofOffsets(

@@ -12,6 +12,7 @@ import type { LeaderCall, Replica } from '../log/contract.ts'
 import { Journal, type JournalRecord } from './journal.ts'
 import { offsetPrefix } from './offsets.ts'
 import { coordinatorErrors } from './refusal.ts'
+import { shareGroupPrefix } from './share-groups.ts'
 import { transactionPrefix } from './transactions.ts'
 
 /** No coordinator runs on a journal that has this key. */
@@ -49,7 +50,9 @@ export class Handover {
     journal.write([sealKey, {}])
     const loaded = await journal.load()
     if (!loaded?.has(sealKey)) return undefined
-    const records = [...loaded].filter(([key]) => key.startsWith(offsetPrefix) || key.startsWith(transactionPrefix))
+    const records = [...loaded].filter(([key]) =>
+      [offsetPrefix, transactionPrefix, shareGroupPrefix].some((prefix) => key.startsWith(prefix)),
+    )
     records.sort(([a], [b]) => (a < b ? -1 : 1))
     this.#sealed.set(partition, records)
     return records

@@ -44,7 +44,7 @@ import { watchMembers } from './events.ts'
 import type { GroupContext } from './groups.ts'
 import { LogMember, type LogMemberOptions } from './member.ts'
 import { Redriver } from './redrive.ts'
-import { checkLogGroupOptions, checkSeek, coordinatedPrefix } from './settings.ts'
+import { checkLogGroupOptions, checkSeek, coordinatedPrefix, isOfKafka } from './settings.ts'
 import { positionOf, publicErrorOf, SharedGroup } from './shared-group.ts'
 import { SharedMember } from './shared-member.ts'
 
@@ -333,7 +333,7 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   #refuseCoordinated(): void {
-    if (this.#isCoordinated) throw invalidOption('name', `is ${this.name}: only Kafka clients can join this group`)
+    if (isOfKafka(this.name)) throw invalidOption('name', `is ${this.name}: only Kafka clients can join this group`)
   }
 
   #deadLetterSender({ id }: LogEntry): LogMemberOptions['sendToDeadLetters'] {

@@ -30,6 +30,9 @@ export type CheckedLogGroupOptions = Required<Omit<LogGroupOptions, 'deadLetter'
 /** The prefix of the groups of Kafka clients. No other group has it, because a colon is not allowed in a name. */
 export const coordinatedPrefix = 'kafka:'
 
+/** The prefix of Kafka's share groups, which are shared groups. */
+export const sharePrefix = 'share:'
+
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 
 /** The prefix of a Pulsar subscription whose name is not a valid group name. */
@@ -48,7 +51,7 @@ export function subscriptionNameOf(group: string): string {
 
 /** Throws `InvalidOption`. */
 export function checkLogGroupOptions(log: TopicName, name: string, options: LogGroupOptions): CheckedLogGroupOptions {
-  if (typeof name !== 'string' || !(name.startsWith(coordinatedPrefix) || isOwnOrSubscription(name))) {
+  if (typeof name !== 'string' || !(isOfKafka(name) || isOwnOrSubscription(name))) {
     const sentence = `is ${shown(name)}: a group name must have 1 to ${groupNameMax} characters from A-Z a-z 0-9 _ -, and start with a letter or a digit`
     throw invalidOption('name', sentence)
   }
@@ -59,6 +62,10 @@ export function checkLogGroupOptions(log: TopicName, name: string, options: LogG
 /** Throws `InvalidOption`. */
 export function checkSeek(to: StartPosition, options: { partition?: number }): z.output<typeof seekShape> {
   return checkOptions(seekShape, { ...options, to })
+}
+
+export function isOfKafka(name: string): boolean {
+  return name.startsWith(coordinatedPrefix) || name.startsWith(sharePrefix)
 }
 
 function isOwnOrSubscription(name: string): boolean {

@@ -37,7 +37,7 @@ import { Settler } from './settler.ts'
 import type { SharingContext } from './sharing.ts'
 
 export interface Loan extends LoanHeader {
-  /** The block that stores a Pulsar entry, or else the record. */
+  /** The block that is lent as a whole, or else the record. */
   readonly content: Buffer | BlockRecord
 }
 

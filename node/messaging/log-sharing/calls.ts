@@ -29,6 +29,8 @@ export interface Terms {
   readonly slots?: readonly OffsetRange[] | undefined
   /** For `keys`: whether a key may move to this consumer while another consumer still has records of that key. */
   readonly isUnordered?: boolean | undefined
+  /** Whether a Kafka batch is lent as a whole, like a Pulsar entry. An earlier release lends its records one by one. */
+  readonly takesBatches?: boolean | undefined
   /** Text that is only shown in the group's description. */
   readonly about?: Properties | undefined
   /** Like `about`, but chosen by the application. */
@@ -40,6 +42,8 @@ export interface Pace {
   readonly unackedMax: number
   /** For all consumers of the group together. */
   readonly groupUnackedMax: number
+  /** Whether the group also gets the records of open and aborted transactions. An earlier release ignores this. */
+  readonly readsUncommitted?: boolean | undefined
 }
 
 export type Properties = Readonly<Record<string, string>>
@@ -97,7 +101,7 @@ export interface LoanHeader {
 
 export interface Lent {
   readonly loans: readonly LoanHeader[]
-  /** One block for each Pulsar entry, and one for each run of other records. */
+  /** One block for each entry, and one for each run of other records. */
   readonly data: readonly Uint8Array[]
   /** Undefined while a new leader waits for the consumers of its predecessor. */
   readonly isActive?: boolean | undefined

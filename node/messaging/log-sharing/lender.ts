@@ -45,6 +45,7 @@ export class Lender {
   #supply: Supply | undefined
   /** How many more records the consumers may have together. Set at the start of each round of lending. */
   #room = 0
+  #readsUncommitted = false
   #willLend = false
   #isDeciding = false
   #isClosed = false
@@ -227,6 +228,7 @@ export class Lender {
     // A leader that is cut off lets the leases run out, because another leader may be lending the same records.
     if (!this.#logs.authority.holds(this.#partition)) return
     this.#room = roomOf(this.roster.seats)
+    this.#readsUncommitted = this.roster.seats.every(({ pace }) => pace.readsUncommitted)
     if (this.#isWanted()) this.#supply?.offer((waiting) => this.#assign(waiting))
     const token = this.#partition.registers.get(memberPrefix + this.#group)?.version ?? 0
     const [now, { next }] = [this.#logs.steady.now(), this.store.progress]
@@ -339,6 +341,8 @@ export class Lender {
       clock: logs.clock,
       honoursDelays: !hasOneActive(this.#mode),
       tombstones: () => (entry && logs.backlogs.settingsOf(entry).compact) || undefined,
+      takesBatches: () => this.roster.seats.some(({ terms }) => terms.takesBatches),
+      readsUncommitted: () => this.#readsUncommitted,
       isWanted: () => this.#isWanted(),
       onRead: () => this.#lend(),
     })

@@ -11,7 +11,7 @@ import type { BlockReplica } from '../log/access/block-reads.ts'
 import { type OffsetRange, OffsetSet } from '../log-progress/offset-set.ts'
 import type { ProgressStore } from '../log-progress/progress-store.ts'
 import { Delays } from './delays.ts'
-import { readUnits, slotOf, type Unit, type UnitsRead } from './units.ts'
+import { readableEnd, readUnits, slotOf, type Unit, type UnitsRead } from './units.ts'
 
 export interface SupplyOptions {
   readonly partition: BlockReplica
@@ -20,6 +20,8 @@ export interface SupplyOptions {
   readonly clock: Clock
   readonly honoursDelays: boolean
   tombstones(): CodecName | undefined
+  takesBatches(): boolean
+  readsUncommitted(): boolean
   /** Whether a consumer could take more records. */
   isWanted(): boolean
   onRead(): void
@@ -107,11 +109,12 @@ export class Supply {
   async read(): Promise<void> {
     if (this.#isReading) return
     this.#isReading = true
-    const { partition, tombstones, onRead } = this.#options
+    const { partition, tombstones, takesBatches, readsUncommitted, onRead } = this.#options
     const isWanted = (first: number, end: number) => this.#unread.overlaps(first, end)
     for (let offset = this.#nextToRead(); offset !== undefined; offset = this.#nextToRead()) {
       const onFailed = this.#options.clock.tasks.reporting('read for a group', [...diskErrors, 'WireError'])
-      const read = await readUnits(partition, { offset, tombstones: tombstones(), isWanted }).catch(onFailed)
+      const how = { tombstones: tombstones(), takesBatches: takesBatches(), readsUncommitted: readsUncommitted() }
+      const read = await readUnits(partition, { offset, ...how, isWanted }).catch(onFailed)
       // The records are damaged on this replica, or retention has just removed them.
       if (read === undefined && offset >= partition.start) partition.handOver()
       if (read === undefined || this.#isClosed) break
@@ -124,14 +127,14 @@ export class Supply {
   }
 
   #nextToRead(): number | undefined {
-    const { partition, store, isWanted } = this.#options
+    const { partition, store, isWanted, readsUncommitted } = this.#options
     const isFull = this.#waiting.length >= limits.logLookAheadMax || this.#bytes >= limits.logGroupWindowBytesMax
     if (this.#isClosed || isFull || !isWanted()) return undefined
     if (this.#delays.rangeCount >= limits.logDelayedMax) this.#dropSkipped()
     for (let offset = this.#unread.first as number; ; offset = this.#unread.first as number) {
       const open = store.progress.firstOpenFrom(offset)
       const hasRoom = offset < this.#readTo || this.#delays.rangeCount < limits.logDelayedMax
-      if (open === offset) return offset < partition.stableEnd && hasRoom ? offset : undefined
+      if (open === offset) return offset < readableEnd(partition, readsUncommitted()) && hasRoom ? offset : undefined
       this.#unread.remove(offset, open)
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Reads a partition in the units in which records are lent: a Pulsar entry is lent as a whole, and any other record is
- * lent alone.
+ * Reads a partition in the units in which records are lent: a Pulsar entry is lent as a whole, and so is a Kafka batch
+ * if the consumers take batches. Any other record is lent alone.
  */
 
 import { sendHeaders } from '../../base/message/headers.ts'
@@ -26,7 +26,7 @@ export interface Unit {
   /** Set for a chunk of a large message. All chunks of a message must go to the same consumer. */
   readonly chunk?: { readonly message: string; readonly isLast: boolean } | undefined
   readonly isBatch?: boolean
-  /** The block that stores a Pulsar entry, or else the record. */
+  /** The block that is lent as a whole, or else the record. */
   readonly content: Uint8Array | BlockRecord
 }
 
@@ -41,6 +41,8 @@ export interface UnitQuery {
   readonly offset: number
   /** The codec of a compacted log. */
   readonly tombstones?: CodecName | undefined
+  readonly takesBatches?: boolean
+  readonly readsUncommitted?: boolean
   isWanted(first: number, end: number): boolean
 }
 
@@ -51,6 +53,10 @@ export function slotOf(key: Uint8Array): number {
   return murmur3(key) % slotCount
 }
 
+export function readableEnd({ stored }: BlockReplica, readsUncommitted = false): number {
+  return readsUncommitted ? stored.chain.committedEnd : stored.stableEnd
+}
+
 /** Reads from the unit that contains the offset. Returns undefined if the records cannot be read now. */
 export async function readUnits(partition: BlockReplica, query: UnitQuery): Promise<UnitsRead | undefined> {
   const { base } = partition.stored.chain
@@ -59,29 +65,34 @@ export async function readUnits(partition: BlockReplica, query: UnitQuery): Prom
   if (partition.stored.chain.base !== base) return readUnits(partition, query)
   const entries = stored && entriesIn(partition, blocksOf(stored.batch) ?? [], stored.offset, query)
   if (entries !== undefined && entries.next > query.offset) return entries
-  const part = await partition.read(query.offset)
+  const part = await partition.read(query.offset, readableEnd(partition, query.readsUncommitted))
   return part && recordsIn(part, query)
 }
 
-/** Stops at the first block that is not a Pulsar entry. */
-function entriesIn({ stored }: BlockReplica, blocks: readonly Uint8Array[], from: number, query: UnitQuery): UnitsRead {
+/** Stops at the first block that is not lent as a whole. */
+function entriesIn(partition: BlockReplica, blocks: readonly Uint8Array[], from: number, query: UnitQuery): UnitsRead {
   const [units, hidden]: [Unit[], OffsetRange[]] = [[], []]
+  const { producers } = partition.stored
+  const readable = readableEnd(partition, query.readsUncommitted)
   let next = from
   for (const block of blocks) {
     const header = blockHeaderOf(block)
     const [first, end] = [next, next + header.span]
     if (end > query.offset) {
-      if (header.entry === undefined || first >= stored.stableEnd) break
-      if (stored.producers.isHidden(header, first)) hidden.push([first, end])
-      else if (query.isWanted(first, end)) units.push(unitOfEntry(block, first, end))
+      if ((header.entry === undefined && !query.takesBatches) || first >= readable) break
+      if (query.readsUncommitted ? header.marker !== undefined : producers.isHidden(header, first))
+        hidden.push([first, end])
+      else if (query.isWanted(first, end)) units.push(unitOfBlock(block, first, end))
     }
     next = end
   }
   return { units, hidden, next }
 }
 
-function unitOfEntry(block: Uint8Array, first: number, end: number): Unit {
-  const metadata = metadataOf(entryIn(block)?.entry as Buffer)
+function unitOfBlock(block: Uint8Array, first: number, end: number): Unit {
+  const entry = entryIn(block)?.entry
+  if (entry === undefined) return { first, end, bytes: block.length, key: undefined, notBefore: 0, content: block }
+  const metadata = metadataOf(entry)
   return {
     first,
     end,

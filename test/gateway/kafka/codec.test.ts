@@ -53,6 +53,7 @@ function drawValue(rng: Rng, type: string, drawStruct: () => unknown): unknown {
     uint16: () => rng.int(0, 65_535),
     int32: () => whole(32),
     int64: () => whole(54),
+    float64: () => rng.pick([0, -1.5, 2 ** 60]),
     uuid: () => Buffer.from(rng.bytes(16)).toString('hex'),
     string: () => rng.pick(['', 'name', 'größe 🍇', 'x'.repeat(127)]),
     bytes: () => Buffer.alloc(rng.pick([0, 1, 128, 5_000]), rng.int(0, 255)),

@@ -1,7 +1,7 @@
 /**
  * Writes `node/gateway/kafka/apis.ts` from the message definitions that Kafka publishes in its `kafka-clients` jar:
  *
- *   unzip -j kafka-clients-4.1.1.jar 'common/message/*' -d definitions
+ *   unzip -j kafka-clients-4.3.2.jar 'common/message/*' -d definitions
  *   node test/gateway/kafka/generate.ts definitions && npm run format
  */
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -14,9 +14,13 @@ const served =
   AlterConfigs SaslAuthenticate CreatePartitions DeleteGroups IncrementalAlterConfigs ListPartitionReassignments
   OffsetDelete DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupHeartbeat
   ConsumerGroupDescribe DescribeTopicPartitions DescribeLogDirs AlterReplicaLogDirs ElectLeaders DescribeQuorum
-  DescribeUserScramCredentials AlterUserScramCredentials ListConfigResources AlterPartitionReassignments`.split(/\s+/)
-/** Only brokers send the later versions. */
-const versionMax: Record<string, number> = { AddPartitionsToTxn: 3 }
+  DescribeUserScramCredentials AlterUserScramCredentials ListConfigResources AlterPartitionReassignments
+  DescribeClientQuotas AlterClientQuotas ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge
+  DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets WriteTxnMarkers
+  UpdateFeatures CreateDelegationToken RenewDelegationToken ExpireDelegationToken DescribeDelegationToken
+  UnregisterBroker AddRaftVoter RemoveRaftVoter StreamsGroupDescribe`.split(/\s+/)
+/** Only brokers send the later versions of the first request. Those of the others replace topic names with ids. */
+const versionMax: Record<string, number> = { AddPartitionsToTxn: 3, OffsetCommit: 9, OffsetFetch: 9 }
 
 const read = (name: string) =>
   JSON.parse(readFileSync(join(process.argv[2] ?? '.', `${name}.json`), 'utf8').replace(/^\s*\/\/.*$/gm, ''))
@@ -65,7 +69,7 @@ writeFileSync(
   join(import.meta.dirname, '../../../node/gateway/kafka/apis.ts'),
   `/**
  * The fields of Kafka's requests and responses. \`test/gateway/kafka/generate.ts\` generates this file from the message
- * definitions of Apache Kafka 4.1.1 (Apache License 2.0). \`codec.ts\` explains the notation.
+ * definitions of Apache Kafka 4.3.2 (Apache License 2.0). \`codec.ts\` explains the notation.
  */
 export const apis = ${JSON.stringify(Object.fromEntries(apis))} as const\n`,
 )

@@ -117,7 +117,7 @@ async function* blocksFrom(
 }
 
 /** Converts a block with a Pulsar entry to Kafka's format. Any other block is returned as it was stored. */
-function forKafka(block: Uint8Array, first: number): Uint8Array[] {
+export function forKafka(block: Uint8Array, first: number): Uint8Array[] {
   if (entryIn(block) === undefined) return blockAt(block, first)
   const { span, isTransactional, producer, epoch } = blockHeaderOf(block)
   const transaction = isTransactional && { isTransactional, producer, epoch, sequence: 0 }
