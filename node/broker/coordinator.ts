@@ -35,6 +35,9 @@ const groupOperations: Partial<Record<GroupOperation, AclOperation>> = {
   deleteOffsets: 'delete',
 }
 
+/** Kafka lets a consumer that joins no group keep its offsets under the empty name. */
+const ofEmptyName: readonly GroupOperation[] = ['commit', 'offsets', 'describe', 'deleteGroup']
+
 export interface Quorum {
   readonly leader: PeerId | undefined
   readonly term: number
@@ -86,8 +89,8 @@ export class ScopeCoordinator {
     return (await this.#logs.coordination.open()).split('.')[1] as string
   }
 
-  require(kind: Kind, name: string, operation: AclOperation): void {
-    this.#nameOf(kind, name, operation)
+  require(kind: Kind, name: string, operation: AclOperation, { mayBeEmpty = false } = {}): void {
+    this.#nameOf(kind, name, operation, mayBeEmpty)
   }
 
   may(kind: Kind, name: string, operation: AclOperation): boolean {
@@ -112,7 +115,7 @@ export class ScopeCoordinator {
     request: Omit<RequestOf<O>, 'group'>,
     timeoutMs?: number,
   ): Promise<AnswerOf<O>> {
-    const group = this.#nameOf('group', name, groupOperations[operation] ?? 'read')
+    const group = this.#nameOf('group', name, groupOperations[operation] ?? 'read', ofEmptyName.includes(operation))
     return this.#logs.coordination.ask(operation, { ...request, group } as RequestOf<O>, timeoutMs, this.#turns)
   }
 
@@ -130,7 +133,10 @@ export class ScopeCoordinator {
     group: string,
     request: Omit<RequestOf<'commitInTransaction'>, 'id' | 'group'>,
   ): Promise<object> {
-    const names = { id: this.#nameOf('transaction', transaction, 'write'), group: this.#nameOf('group', group, 'read') }
+    const names = {
+      id: this.#nameOf('transaction', transaction, 'write'),
+      group: this.#nameOf('group', group, 'read', true),
+    }
     return this.#logs.coordination.ask('commitInTransaction', { ...request, ...names }, undefined, this.#turns)
   }
 
@@ -152,8 +158,8 @@ export class ScopeCoordinator {
     return coordinatedNameOf(this.#guard.namespace, '')
   }
 
-  #nameOf(kind: Kind, name: string, operation: AclOperation): string {
-    if (name === '' || name.length > limits.kafkaNameCharsMax)
+  #nameOf(kind: Kind, name: string, operation: AclOperation, mayBeEmpty = false): string {
+    if ((name === '' && !mayBeEmpty) || name.length > limits.kafkaNameCharsMax)
       throw this.#guard.refusal('invalid-name', kind, name.slice(0, 100))
     if (!this.may(kind, name, operation)) throw this.#guard.refusal('forbidden', kind, name)
     return this.#prefix + name

@@ -4,7 +4,7 @@
  */
 import type { Request } from './codec.ts'
 import { attempt, codes, type Failure, fail } from './errors.ts'
-import { each, type Handlers, mayOnCluster, requireCluster, type Session } from './session.ts'
+import { type Call, each, type Handlers, mayOnCluster, requireCluster, type Session } from './session.ts'
 
 type QuotaChange = Request<'alterClientQuotas'>['entries'][number]
 
@@ -12,8 +12,6 @@ const entityTypes = ['user', 'client-id', 'ip']
 const matchTypes = { exact: 0, default: 1, any: 2 } as const
 const clientQuotas = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage', 'controller_mutation_rate']
 
-/** Kafka answers in the same way unless it has a secret key for tokens. */
-const noTokens = () => ({ errorCode: codes.DELEGATION_TOKEN_AUTH_DISABLED })
 const noVoters = "The peers choose the coordinator's voters themselves."
 
 export const absentHandlers: Handlers<
@@ -62,6 +60,12 @@ export const absentHandlers: Handlers<
       })),
     })),
   }),
+}
+
+/** Kafka answers in the same way unless it has a secret key for tokens. */
+function noTokens(_: unknown, { session }: Call): { errorCode: number } {
+  const isAnonymous = session.login.user.name === ''
+  return { errorCode: isAnonymous ? codes.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED : codes.DELEGATION_TOKEN_AUTH_DISABLED }
 }
 
 function refusal(session: Session, reason: string): Promise<Failure> {

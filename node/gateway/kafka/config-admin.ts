@@ -13,7 +13,7 @@ import {
   keepingUnlimited,
   settingsOf,
 } from './configs.ts'
-import { attempt, fail, ofAdministration } from './errors.ts'
+import { attempt, fail, failIfExact, ofAdministration } from './errors.ts'
 import { brokerConfigs, configTypes, groupConfigs, listIn, topicConfigs } from './options.ts'
 import { each, type Handlers, isTopicName, mayOnCluster, requireCluster, type Session, topicOf } from './session.ts'
 import { alterBrokerConfigs, alterGroupConfigs, brokerConfigsOf, groupConfigsOf } from './shared-configs.ts'
@@ -40,7 +40,7 @@ interface Alteration {
   readonly isOnlyChecked: boolean
 }
 
-const resourceTypes = { topic: 2, broker: 4, group: 32 } as const
+const resourceTypes = { topic: 2, broker: 4, loggers: 8, clientMetrics: 16, group: 32 } as const
 const sources = { topic: 1, brokerDefault: 3, staticBroker: 4, default: 5, group: 8 } as const
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
@@ -61,14 +61,14 @@ export const configAdminHandlers: Handlers<
   }),
 
   alterConfigs: async ({ resources, validateOnly: isOnlyChecked }, { session }) => ({
-    responses: await eachResource(resources, (resource) => {
+    responses: await eachChanged(session, resources, (resource) => {
       const changes = resource.configs.map((config) => ({ ...config, configOperation: operations.set }))
       return alter(session, resource, { changes, isWhole: true, isOnlyChecked })
     }),
   }),
 
   incrementalAlterConfigs: async ({ resources, validateOnly: isOnlyChecked }, { session }) => ({
-    responses: await eachResource(resources, (resource) =>
+    responses: await eachChanged(session, resources, (resource) =>
       alter(session, resource, { changes: resource.configs, isWhole: false, isOnlyChecked }),
     ),
   }),
@@ -77,6 +77,8 @@ export const configAdminHandlers: Handlers<
   listConfigResources: ({ resourceTypes: asked }, { session, version }) =>
     attempt(() => {
       requireCluster(session, 'describeConfigs')
+      if (asked.some((type) => !Object.values<number>(resourceTypes).includes(type)))
+        failIfExact(session, 'UNSUPPORTED_VERSION', 'listing the configs of an unknown type of resource')
       const { scope, cluster, client, broker } = session
       const names = {
         topic: scope.logs.list().flatMap(({ name }) => (isTopicName(name) ? name : [])),
@@ -95,6 +97,9 @@ export const configAdminHandlers: Handlers<
 function describe(session: Session, resource: Resource): Described[] {
   const { resourceType, resourceName: name } = resource
   if (resourceType === resourceTypes.broker) return describeBroker(session, name)
+  if (name === '' && resourceType !== resourceTypes.topic) fail('INVALID_REQUEST', 'The name of the resource is empty.')
+  // No subscription to client metrics exists, so none has configs.
+  if (resourceType === resourceTypes.clientMetrics) return []
   if (resourceType !== resourceTypes.group) return describeTopic(logOf(session, resource, 'describeConfigs').settings)
   session.scope.coordinator.require('group', name, 'describeConfigs')
   const given = groupConfigsOf(session, name)
@@ -108,11 +113,13 @@ async function alter(session: Session, resource: Resource, alteration: Alteratio
     applied(session, table, isWhole ? new Map() : current, changes)
   if (resourceType === resourceTypes.broker) {
     requireCluster(session, 'alterConfigs')
+    if (!/^\d*$/.test(name)) failIfExact(session, 'INVALID_REQUEST', 'a broker id that is not a number')
     // A single broker has no configs to delete. Kafka's tool for reassignments deletes their throttles when it is done.
     if (name !== '' && changes.every(({ configOperation }) => configOperation === operations.delete)) return {}
     if (name !== '') fail('INVALID_REQUEST', 'All brokers have the same configs: change them with --entity-default.')
     await alterBrokerConfigs(session, changed(brokerConfigs, brokerConfigsOf(session)), isOnlyChecked)
-  } else if (resourceType === resourceTypes.group) {
+  } else if (name === '') fail('INVALID_REQUEST', 'Only brokers have default configs.')
+  else if (resourceType === resourceTypes.group) {
     session.scope.coordinator.require('group', name, 'alterConfigs')
     const configs = changed(groupConfigs, groupConfigsOf(session, name))
     if (!isOnlyChecked) await alterGroupConfigs(session, name, configs)
@@ -180,7 +187,7 @@ function describeBroker(session: Session, id: string): Described[] {
 
 /** Keeps one entry for each resource, so that a small request cannot ask for a huge response. */
 function distinct<T extends Resource>(resources: readonly T[]): T[] {
-  return [...new Map(resources.map((each) => [`${each.resourceType} ${each.resourceName}`, each])).values()]
+  return [...new Map(resources.map((each) => [keyOf(each), each])).values()]
 }
 
 function eachResource<T extends Resource, R extends object>(
@@ -191,6 +198,23 @@ function eachResource<T extends Resource, R extends object>(
     const { resourceType, resourceName } = resource
     return { resourceType, resourceName, errorMessage: null, ...(await attempt(() => act(resource), ofAdministration)) }
   })
+}
+
+function eachChanged<T extends Resource>(
+  session: Session,
+  resources: readonly T[],
+  act: (resource: T) => Promise<object>,
+) {
+  const mentions = Map.groupBy(resources, keyOf)
+  return eachResource(resources, (resource) => {
+    if (mentions.get(keyOf(resource))?.length !== 1)
+      failIfExact(session, 'INVALID_REQUEST', 'changing the configs of a resource twice in one request')
+    return act(resource)
+  })
+}
+
+function keyOf({ resourceType, resourceName }: Resource): string {
+  return `${resourceType} ${resourceName}`
 }
 
 function logOf(

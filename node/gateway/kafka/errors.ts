@@ -13,6 +13,7 @@ import {
   CoordinatorRefused,
   TurnRefused,
 } from '../../broker/logs.ts'
+import type { Scope } from '../../broker/scope.ts'
 
 export const codes = {
   UNKNOWN_SERVER_ERROR: -1,
@@ -62,6 +63,7 @@ export const codes = {
   LOG_DIR_NOT_FOUND: 57,
   SASL_AUTHENTICATION_FAILED: 58,
   DELEGATION_TOKEN_AUTH_DISABLED: 61,
+  DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: 64,
   NON_EMPTY_GROUP: 68,
   GROUP_ID_NOT_FOUND: 69,
   FETCH_SESSION_ID_NOT_FOUND: 70,
@@ -87,6 +89,7 @@ export const codes = {
   UNRELEASED_INSTANCE_ID: 111,
   UNSUPPORTED_ASSIGNOR: 112,
   STALE_MEMBER_EPOCH: 113,
+  MISMATCHED_ENDPOINT_TYPE: 114,
   UNSUPPORTED_ENDPOINT_TYPE: 115,
   TRANSACTION_ABORTABLE: 120,
   INVALID_RECORD_STATE: 121,
@@ -108,6 +111,14 @@ class KafkaError extends Error {
 
 export function fail(code: CodeName, message?: string): never {
   throw new KafkaError(code, message)
+}
+
+/**
+ * Call this for a request that Kafka refuses, and that earlier releases accepted. It fails only with `--exact`.
+ * `request` describes the kind of request, and has no client's text.
+ */
+export function failIfExact({ scope }: { scope: Pick<Scope, 'unmet'> }, code: CodeName, request: string): void {
+  if (!scope.unmet.tolerateInvalid('Kafka', request)) fail(code, `Kafka refuses ${request}.`)
 }
 
 export interface Failure {

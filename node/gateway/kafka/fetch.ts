@@ -3,7 +3,7 @@
 import { limits } from '../../base/limits.ts'
 import type { BrokerPartition } from '../../broker/logs.ts'
 import type { Request, Response } from './codec.ts'
-import { attempt, codes, type Failure, fail, isFailure } from './errors.ts'
+import { attempt, codes, type Failure, fail, failIfExact, isFailure } from './errors.ts'
 import { each, type Handlers, onlinePartitionOf, type Session, topicOf } from './session.ts'
 
 type Fetched = NonNullable<NonNullable<Response<'fetch'>['responses']>[number]['partitions']>[number]
@@ -17,6 +17,8 @@ interface Wanted {
 const readCommitted = 1
 /** The special times of `ListOffsets`. All records are local, so the earliest local offset is the earliest offset. */
 const times = { latest: -1, earliest: -2, latestTime: -3, earliestLocal: -4 } as const
+/** The first version that has each special time, from -1 downwards. */
+const timesFrom = [1, 1, 7, 8, 9, 11]
 /** The number of partitions of one request that are read at the same time. */
 const readsAtOnce = 8
 const failed = { highWatermark: -1, abortedTransactions: null, records: [] } as const
@@ -24,11 +26,16 @@ const failed = { highWatermark: -1, abortedTransactions: null, records: [] } as 
 export const fetchHandlers: Handlers<'fetch' | 'listOffsets'> = {
   async fetch(request, { session }) {
     // The peer creates no fetch sessions, so clients always send their whole list of partitions.
-    if (request.sessionId !== 0 && request.sessionEpoch > 0) return { errorCode: codes.FETCH_SESSION_ID_NOT_FOUND }
+    const isRefused = () => !session.scope.unmet.tolerateInvalid('Kafka', 'a fetch with an epoch but no session')
+    if (request.sessionEpoch > 0 && (request.sessionId !== 0 || isRefused()))
+      return { errorCode: codes.FETCH_SESSION_ID_NOT_FOUND }
     const wanted: Wanted[] = []
     for (const { topic: name, topicId, partitions } of request.topics)
       for (const { partition: number, fetchOffset: offset, partitionMaxBytes: bytesMax } of partitions) {
-        const partition = await attempt(() => onlinePartitionOf(topicOf(session, { name, topicId }, 'read'), number))
+        const partition = await attempt(() => {
+          checkIsolation(session, request.isolationLevel)
+          return onlinePartitionOf(topicOf(session, { name, topicId }, 'read'), number)
+        })
         wanted.push({ offset, bytesMax, partition })
       }
     const results = await fetchUntilEnough(session, request, await withEnds(session, wanted))
@@ -44,16 +51,27 @@ export const fetchHandlers: Handlers<'fetch' | 'listOffsets'> = {
     }
   },
 
-  listOffsets: async ({ topics, isolationLevel }, { session }) => ({
-    topics: await each(topics, async ({ name, partitions }) => ({
-      name,
-      partitions: await each(partitions, async ({ partitionIndex, timestamp }) => {
-        const find = () =>
-          offsetOf(onlinePartitionOf(topicOf(session, { name }, 'see'), partitionIndex), timestamp, isolationLevel)
-        return { partitionIndex, ...(await attempt(find)) }
-      }),
-    })),
+  listOffsets: async ({ topics, isolationLevel }, { session, version }) => ({
+    topics: await each(topics, async ({ name, partitions }) => {
+      const mentions = Map.groupBy(partitions, ({ partitionIndex }) => partitionIndex)
+      const find = (number: number, time: number) => {
+        checkIsolation(session, isolationLevel)
+        if (mentions.get(number)?.length !== 1)
+          failIfExact(session, 'INVALID_REQUEST', 'listing the offsets of a partition twice')
+        if (time < 0 && version < (timesFrom[-time - 1] ?? Number.POSITIVE_INFINITY))
+          failIfExact(session, 'UNSUPPORTED_VERSION', 'a special timestamp that the version of the request lacks')
+        return offsetOf(onlinePartitionOf(topicOf(session, { name }, 'see'), number), time, isolationLevel)
+      }
+      const found = await each(partitions, async ({ partitionIndex, timestamp }) => {
+        return { partitionIndex, ...(await attempt(() => find(partitionIndex, timestamp))) }
+      })
+      return { name, partitions: found }
+    }),
   }),
+}
+
+function checkIsolation(session: Session, level: number): void {
+  if (level < 0 || level > readCommitted) failIfExact(session, 'UNKNOWN_SERVER_ERROR', 'an unknown isolation level')
 }
 
 async function offsetOf(

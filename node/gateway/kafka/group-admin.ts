@@ -66,6 +66,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
       groups: await each([...new Set(groupIds)], async (groupId) => {
         const { coordinator, logs } = session.scope
         const group = await attempt(async () => {
+          coordinator.require('group', groupId, 'describe')
           const found = await coordinator.forGroup(groupId, 'describe', {})
           return found.type === 'consumer'
             ? found

@@ -4,7 +4,7 @@ import { limits } from '../../base/limits.ts'
 import type { BrokerLog } from '../../broker/logs.ts'
 import { type Node, nodeIdOf } from './cluster.ts'
 import { noUuid } from './codec.ts'
-import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
+import { attempt, codes, fail, failIfExact, isFailure, ofCoordinator } from './errors.ts'
 import {
   bitsOf,
   each,
@@ -19,7 +19,7 @@ import {
 import { brokerConfigOf, newTopicOf } from './shared-configs.ts'
 
 const [groupKeys, transactionKeys] = [0, 1]
-const brokerEndpoints = 1
+const [brokerEndpoints, controllerEndpoints] = [1, 2]
 
 export const metadataHandlers: Handlers<
   'metadata' | 'describeCluster' | 'describeTopicPartitions' | 'findCoordinator'
@@ -47,8 +47,9 @@ export const metadataHandlers: Handlers<
 
   async describeCluster({ endpointType, includeClusterAuthorizedOperations }, { session }) {
     const { cluster, scope, client } = session
-    if (endpointType !== brokerEndpoints)
-      return { errorCode: codes.UNSUPPORTED_ENDPOINT_TYPE, errorMessage: 'there are no controllers' }
+    if (endpointType === controllerEndpoints)
+      return { errorCode: codes.MISMATCHED_ENDPOINT_TYPE, errorMessage: 'there are no controllers' }
+    if (endpointType !== brokerEndpoints) return { errorCode: codes.UNSUPPORTED_ENDPOINT_TYPE }
     return {
       clusterId: (await cluster.id(scope)) ?? '',
       controllerId: cluster.nodeId,
@@ -59,6 +60,10 @@ export const metadataHandlers: Handlers<
 
   async describeTopicPartitions({ topics: asked, responsePartitionLimit, cursor }, { session }) {
     const names = new Set((asked.length === 0 ? visibleTopics(session) : asked).map(({ name }) => name))
+    if (cursor !== null && (cursor.partitionIndex < 0 || (asked.length > 0 && !names.has(cursor.topicName)))) {
+      const checked = await attempt(() => failIfExact(session, 'INVALID_REQUEST', 'a cursor outside the asked topics'))
+      if (checked !== undefined) return { topics: asked.map(({ name }) => ({ name, errorCode: checked.errorCode })) }
+    }
     const nodes = session.cluster.nodes(session.client.ends)
     const topics = []
     let room = Math.max(1, Math.min(responsePartitionLimit, limits.kafkaDescribedMax))
@@ -86,7 +91,9 @@ export const metadataHandlers: Handlers<
       const found = await attempt(async () => {
         if (keyType !== groupKeys && keyType !== transactionKeys)
           fail('INVALID_REQUEST', 'only groups and transactions have a coordinator')
-        scope.coordinator.require(keyType === groupKeys ? 'group' : 'transaction', name, 'describe')
+        scope.coordinator.require(keyType === groupKeys ? 'group' : 'transaction', name, 'describe', {
+          mayBeEmpty: true,
+        })
         return cluster.coordinator(scope, client.ends)
       }, ofCoordinator)
       return { key: name, nodeId: -1, port: -1, errorMessage: null, ...found }

@@ -74,6 +74,8 @@ const syncs = 'Every batch is synced before it is confirmed.'
 const throttles = 'Peers pace their own replication.'
 const assigns = 'The coordinator assigns partitions at once.'
 const noTiers = 'There is no tiered storage.'
+/** The largest array of Java, which stands for no limit. */
+const arrayBytesMax = 2_147_483_639
 const throttled = listOf('', /^(\*|\d+:\d+)$/)
 
 export const topicConfigs = new kit.OptionTable<Record<string, Config>>(headingOf('Topic configs'), {
@@ -118,6 +120,10 @@ export const topicConfigs = new kit.OptionTable<Record<string, Config>>(headingO
   'remote.log.copy.disable': harmless(noTiers, flag(false)),
   'remote.log.delete.on.disable': harmless(noTiers, flag(false)),
   'internal.segment.bytes': refused('It serves only the tests of Kafka.'),
+  'max.decompressed.message.bytes': {
+    ...kit.refused('A decompressed record can always have 15 MiB.', (value) => Number(value) === arrayBytesMax),
+    ...whole('int', arrayBytesMax, 1),
+  },
   'remote.storage.enable': { ...kit.refused(noTiers, isFalse), ...flag(false) },
   'unclean.leader.election.enable': {
     ...kit.unmet('A partition without a majority stays offline until `grapevine log recover`.', isFalse),

@@ -16,7 +16,7 @@ import { blockCompressions } from '../../base/wire/block-compression.ts'
 import type { BrokerLog, BrokerPartition, LogStoredSettings, Turns } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
 import { propertyOf } from './configs.ts'
-import { attempt, codes, type Failure, fail, isFailure, type Replacements } from './errors.ts'
+import { attempt, codes, type Failure, fail, failIfExact, isFailure, type Replacements } from './errors.ts'
 import { type Call, each, type Handlers, onlinePartitionOf, topicOf } from './session.ts'
 
 interface Checked {
@@ -38,6 +38,7 @@ interface Allowance {
 
 /** Bounds the time that a small request full of highly compressed batches can take. */
 const requestRawBytesMax = 4 * limits.blockRawBytesMax
+const internalTopics = ['__consumer_offsets', '__transaction_state', '__share_group_state']
 const zstdFrom = 7
 const abortableFrom = 11
 /** From this version on, writing to a partition adds that partition to the producer's transaction (KIP-890). */
@@ -96,6 +97,8 @@ function checkedOf(
 ): Outcome {
   const partition = onlinePartitionOf(log, index)
   const { settings } = log
+  if (internalTopics.includes(log.name))
+    failIfExact(session, 'INVALID_TOPIC_EXCEPTION', 'producing to an internal topic')
   const bytesMax = Math.min(Number(propertyOf(settings, 'max.message.bytes')), limits.logBatchBytesMax)
   if (block === null || !hasWholeBlock(block))
     fail('INVALID_RECORD', 'the request has no whole batch for the partition')

@@ -1,9 +1,10 @@
 /** The requests that create, grow, trim and delete topics. */
 import { limits } from '../../base/limits.ts'
+import { nodeIdOf } from './cluster.ts'
 import { noUuid, type Request } from './codec.ts'
 import { describeTopic } from './config-admin.ts'
 import { checked, consistent } from './configs.ts'
-import { attempt, fail, isFailure, ofAdministration } from './errors.ts'
+import { attempt, fail, failIfExact, isFailure, ofAdministration } from './errors.ts'
 import { topicConfigs } from './options.ts'
 import { each, type Handlers, isTopicName, partitionOf, type Session, topicOf, uuidOf } from './session.ts'
 import { newTopicOf } from './shared-configs.ts'
@@ -47,6 +48,7 @@ export const topicAdminHandlers: Handlers<'createTopics' | 'deleteTopics' | 'cre
       checkPartitions(count)
       if (assignments !== null && assignments.length !== count - log.partitions)
         fail('INVALID_REPLICA_ASSIGNMENT', 'Each new partition needs one assignment.')
+      checkBrokers(session, assignments ?? [])
       if (!validateOnly) await log.grow(count)
       return {}
     }),
@@ -95,33 +97,19 @@ async function eachOnce<T extends { name: string }, R extends object>(
 
 async function create(session: Session, topic: NewTopic, isOnlyChecked: boolean) {
   const { scope } = session
-  const { name, assignments, configs } = topic
+  const { name, configs } = topic
   const exists = () => fail('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
   if (!isTopicName(name)) fail('INVALID_TOPIC_EXCEPTION', 'A topic name has 1 to 249 characters from A-Z a-z 0-9 . _ -')
   if (scope.logs.find(name, 'create') !== undefined) exists()
-  if (assignments.length > 0 && (topic.numPartitions !== -1 || topic.replicationFactor !== -1))
-    fail('INVALID_REQUEST', 'A topic cannot have both an assignment and a number of partitions or replicas.')
-  const asked = {
-    partitions: assignments.length || topic.numPartitions,
-    factor: assignments[0]?.brokerIds.length ?? topic.replicationFactor,
-  }
-  if (
-    assignments
-      .map(({ partitionIndex }) => partitionIndex)
-      .sort((a, b) => a - b)
-      .some((index, at) => index !== at)
-  )
-    fail('INVALID_REPLICA_ASSIGNMENT', 'The partitions of an assignment must be numbered consecutively from 0.')
-  if (asked.partitions !== -1) checkPartitions(asked.partitions)
-  if (asked.factor === 0 || asked.factor < -1 || asked.factor > 5)
-    fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
+  checkName(session, name)
   const given = new Map(
     configs.map(({ name, value }) => [
       name,
       value ?? fail('INVALID_CONFIG', `Null value not supported for topic configs: ${name}`),
     ]),
   )
-  const { partitions, replicas, settings } = newTopicOf(session, checked(topicConfigs, given, scope.unmet), asked)
+  const valid = checked(topicConfigs, given, scope.unmet)
+  const { partitions, replicas, settings } = newTopicOf(session, valid, shapeOf(session, topic))
   consistent(settings)
   const log = isOnlyChecked
     ? undefined
@@ -133,6 +121,50 @@ async function create(session: Session, topic: NewTopic, isOnlyChecked: boolean)
     // Kafka repeats the values as they were given.
     configs: describeTopic(settings).map((config) => ({ ...config, value: given.get(config.name) ?? config.value })),
   }
+}
+
+function checkName(session: Session, name: string): void {
+  const { unmet, logs } = session.scope
+  if (name === '__cluster_metadata')
+    failIfExact(session, 'INVALID_REQUEST', "a topic with the name of Kafka's metadata log")
+  const plain = name.replaceAll('.', '_')
+  // Searching all topics would slow down creating many of them, so only `--exact` finds every collision.
+  const others = unmet.isExact
+    ? logs.list().map((log) => log.name)
+    : [plain, name.replaceAll('_', '.')].filter((other) => logs.idOf(other) !== undefined)
+  if (others.some((other) => other.replaceAll('.', '_') === plain))
+    failIfExact(session, 'INVALID_TOPIC_EXCEPTION', 'a topic name that differs from another only in "." and "_"')
+}
+
+/** Returns the numbers of partitions and replicas that a client asks for. -1 stands for the default. */
+function shapeOf(session: Session, topic: NewTopic): { partitions: number; factor: number } {
+  const { assignments, numPartitions, replicationFactor } = topic
+  if (assignments.length > 0 && (numPartitions !== -1 || replicationFactor !== -1))
+    fail('INVALID_REQUEST', 'A topic cannot have both an assignment and a number of partitions or replicas.')
+  const numbers = assignments.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b)
+  if (numbers.some((number, at) => number !== at))
+    fail('INVALID_REPLICA_ASSIGNMENT', 'The partitions of an assignment must be numbered consecutively from 0.')
+  if (assignments[0]?.brokerIds.length === 0) fail('INVALID_REPLICA_ASSIGNMENT', 'An assignment has no broker.')
+  checkBrokers(session, assignments)
+  const [partitions, factor] = [
+    assignments.length || numPartitions,
+    assignments[0]?.brokerIds.length ?? replicationFactor,
+  ]
+  if (factor === 0 || factor < -1 || factor > 5)
+    fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
+  if (partitions !== -1) checkPartitions(partitions)
+  if (factor > session.scope.logs.members.length)
+    failIfExact(session, 'INVALID_REPLICATION_FACTOR', 'a topic with more replicas than there are brokers')
+  return { partitions, factor }
+}
+
+function checkBrokers(session: Session, assignments: readonly { brokerIds: readonly number[] }[]): void {
+  const known = session.scope.logs.members.map(nodeIdOf)
+  const isValid = ({ brokerIds }: { brokerIds: readonly number[] }) =>
+    brokerIds.length === assignments[0]?.brokerIds.length &&
+    known.filter((id) => brokerIds.includes(id)).length === Math.max(1, brokerIds.length)
+  if (!assignments.every(isValid))
+    failIfExact(session, 'INVALID_REPLICA_ASSIGNMENT', 'an assignment with unknown, repeated or unequally many brokers')
 }
 
 function checkPartitions(count: number): void {

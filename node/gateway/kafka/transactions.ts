@@ -5,7 +5,7 @@ import { NamePattern, patternWork } from '../../base/wire/name-pattern.ts'
 import type { TransactionSummary } from '../../broker/coordinator.ts'
 import { attempt, codes, fail, isFailure, ofCoordinator, type Replacements } from './errors.ts'
 import { byTopic } from './member-data.ts'
-import { type Call, each, type Handlers, ifCoordinator, partitionOf, topicOf } from './session.ts'
+import { type Call, each, type Handlers, ifCoordinator, isTopicName, partitionOf, topicOf } from './session.ts'
 import { brokerLimitOf } from './shared-configs.ts'
 
 const states = [
@@ -59,6 +59,7 @@ export const transactionHandlers: Handlers<
       () => {
         if ((producerId === -1) !== (producerEpoch === -1)) fail('INVALID_REQUEST')
         if (transactionalId === null) return { producer: coordinator.newProducer(), epoch: 0 }
+        coordinator.require('transaction', transactionalId, 'write')
         if (
           timeoutMs <= 0 ||
           timeoutMs > brokerLimitOf(session, 'transaction.max.timeout.ms', limits.kafkaTransactionMsMax)
@@ -114,7 +115,8 @@ export const transactionHandlers: Handlers<
     attempt(
       async () => {
         const { coordinator } = session
-        coordinator.require('group', groupId, 'read')
+        coordinator.require('transaction', transactionalId, 'write')
+        coordinator.require('group', groupId, 'read', { mayBeEmpty: true })
         await coordinator.forTransaction(transactionalId, 'addPartitions', {
           producer,
           epoch,
@@ -142,9 +144,10 @@ export const transactionHandlers: Handlers<
     topics: await each(topics, async ({ name, partitionIndexes }) => ({
       name,
       partitions: await each(partitionIndexes, async (partitionIndex) => {
-        const producers = await attempt(() =>
-          partitionOf(topicOf(session, { name }, 'read'), partitionIndex).producers(),
-        )
+        const producers = await attempt(() => {
+          if (!isTopicName(name)) fail('INVALID_TOPIC_EXCEPTION')
+          return partitionOf(topicOf(session, { name }, 'read'), partitionIndex).producers()
+        })
         if (isFailure(producers)) return { partitionIndex, ...producers }
         const activeProducers = producers.map(({ producer, epoch, recent, time, open = -1 }) => {
           const [sequence = 0, span = 0] = recent.at(-1) ?? []
@@ -168,6 +171,7 @@ export const transactionHandlers: Handlers<
       ofCoordinator,
     )
     const describe = (transactionalId: string) => {
+      if (transactionalId === '') return { transactionalId, errorCode: codes.INVALID_REQUEST }
       const known = isFailure(all) ? undefined : all.get(transactionalId)
       if (known === undefined)
         return { transactionalId, errorCode: isFailure(all) ? all.errorCode : codes.TRANSACTIONAL_ID_NOT_FOUND }

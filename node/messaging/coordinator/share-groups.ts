@@ -81,7 +81,7 @@ export class ShareGroups {
   }
 
   heartbeat(name: string, { generation, names, intervalMs, ...info }: ShareBeat): HeartbeatAnswer {
-    const group = this.#groups.get(name)?.stored ?? (generation === 0 ? this.#fresh(name) : refuse('unknown-member'))
+    const group = this.#groups.get(name)?.stored ?? (generation === 0 ? this.#fresh(name) : refuse('no-group'))
     const before = group.members.find(({ id }) => id === info.id)
     const others = group.members.filter((member) => member !== before)
     if (before === undefined && generation !== 0) refuse('unknown-member')

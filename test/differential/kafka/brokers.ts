@@ -29,6 +29,9 @@ export async function startKafka(folder: string): Promise<{ address: string; sto
     'transaction.state.log.num.partitions=2',
     'transaction.state.log.replication.factor=1',
     'transaction.state.log.min.isr=1',
+    'share.coordinator.state.topic.num.partitions=2',
+    'share.coordinator.state.topic.replication.factor=1',
+    'share.coordinator.state.topic.min.isr=1',
     'group.initial.rebalance.delay.ms=0',
   ]
   const config = join(folder, 'server.properties')
@@ -56,7 +59,7 @@ export async function startPeers(tools: Tools, main?: string): Promise<string[]>
   const here = new Neighbourhood(tools, main)
   const start = async (_, node: number) => {
     const address = `127.0.0.1:${await freePort()}`
-    const args = ['--serve', `kafka=${address}`, '--expect-peers', `${nodes}`]
+    const args = ['--serve', `kafka=${address}`, '--expect-peers', `${nodes}`, '--exact']
     return { address, peer: await here.up(`peer-${node}`, args) }
   }
   const started = await Promise.all(Array.from({ length: nodes }, start))

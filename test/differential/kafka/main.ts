@@ -2,7 +2,7 @@
  * The differential test for Kafka: plays scenarios on one Kafka broker and on three peers, and compares the responses.
  * Recording needs Java and `KAFKA_CLASSPATH`. After a change to the steps, delete `recorded.jsonl` and run:
  *
- *   node test/differential/kafka/main.ts --seeds 1-15 --traces test/differential/kafka/recorded.jsonl
+ *   node test/differential/kafka/main.ts --seeds 1-21 --traces test/differential/kafka/recorded.jsonl
  */
 import { parseArgs } from 'node:util'
 import { eachSeed, scriptTools, seedsOf } from '../script.ts'

@@ -1,4 +1,4 @@
-/** Replays scenarios on three peers, and compares them with the traces of Kafka 4.1.1 in `recorded.jsonl`. */
+/** Replays scenarios on three peers, and compares them with the traces of Kafka 4.3.2 in `recorded.jsonl`. */
 import * as assert from 'uvu/assert'
 import { main } from '../../helper/process.ts'
 import { shares, suite } from '../../helper/suite.ts'
@@ -14,7 +14,7 @@ for (const [part, seeds] of shares(test, [...traces.keys()], 4))
   part(
     `three peers answer as a Kafka broker did, in ${seeds.length} scenarios`,
     async (tools) => {
-      assert.ok(traces.size >= 15)
+      assert.ok(traces.size >= 21)
       const addresses = await startPeers(tools, main)
       const differences = []
       await eachSeed(seeds, 4, async (seed) => {

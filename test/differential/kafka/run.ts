@@ -97,15 +97,18 @@ export class Run {
 
   /** Lends a connection on which no request is waiting. */
   async withClient<R>(node: number, act: (client: KafkaClient) => Promise<R>): Promise<R> {
-    let client = this.#idle[node].pop()
-    if (client === undefined) {
-      client = await KafkaClient.connect(this.#addresses[node % this.#addresses.length])
-      this.#clients.push(client)
-    }
+    const client = this.#idle[node].pop() ?? (await this.connect(node))
     const timer = setTimeout(() => client.close(), settleMs)
     const result = await act(client).finally(() => clearTimeout(timer))
     if (!client.isClosed) this.#idle[node].push(client)
     return result
+  }
+
+  /** Opens a connection that the run closes at its end. */
+  async connect(node: number): Promise<KafkaClient> {
+    const client = await KafkaClient.connect(this.#addresses[node % this.#addresses.length])
+    this.#clients.push(client)
+    return client
   }
 
   note(label: string, answer: unknown, request?: unknown): void {

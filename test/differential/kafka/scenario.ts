@@ -5,13 +5,23 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type ClassicGroup, classicSteps } from './classic-group.ts'
 import { type Consumer, consumerSteps } from './consumer-group.ts'
+import { sendInvalid } from './invalid.ts'
 import { offsetSteps } from './offsets.ts'
 import { fetchEverything, recordSteps } from './records.ts'
 import { Run } from './run.ts'
+import { type Sharer, shareSteps, startShares } from './share-group.ts'
 import { createForRecords, type Topic, topicSteps } from './topics.ts'
 import { startProducer, type Transactional, transactionSteps } from './transactions.ts'
 
-const steps = { ...topicSteps, ...recordSteps, ...offsetSteps, ...transactionSteps, ...classicSteps, ...consumerSteps }
+const steps = {
+  ...topicSteps,
+  ...recordSteps,
+  ...offsetSteps,
+  ...transactionSteps,
+  ...classicSteps,
+  ...consumerSteps,
+  ...shareSteps,
+}
 const ofGroups = { commit: 1, fetchOffsets: 3, deleteOffsets: 1, deleteGroup: 1, describeGroup: 2, listGroups: 1 }
 
 /** The weights of the steps in each kind of scenario. The seeds take turns among the kinds. */
@@ -34,6 +44,8 @@ const kinds: Record<string, Partial<Record<keyof typeof steps, number>>> = {
     ...{ createTopic: 6, deleteTopic: 2, addPartitions: 2, metadata: 3, describeConfigs: 2, alterConfigs: 5 },
     ...{ commit: 2, fetchOffsets: 2, deleteOffsets: 1 },
   },
+  shares: { produceShared: 3, fetchShared: 5, acknowledge: 7, probeSession: 2, describeShared: 2, restartShared: 1 },
+  invalid: {},
 }
 
 export type Trace = Run['trace']
@@ -49,7 +61,9 @@ export async function play(seed: number, addresses: readonly string[], expected?
   const names = Object.entries(kinds[kind]).flatMap(([name, weight]) => Array(weight).fill(name))
   try {
     const state = await prepare(run, kind)
-    for (let left = run.rng.int(15, 30); left > 0; left--) {
+    if (kind === 'invalid') await sendInvalid(run, state.topics[0])
+    if (kind === 'shares') await startShares(run, state)
+    for (let left = names.length && run.rng.int(15, 30); left > 0; left--) {
       await steps[run.rng.pick(names)](run, state)
       if (expected !== undefined && firstDifference(run, expected) >= 0) return run
     }
@@ -57,7 +71,7 @@ export async function play(seed: number, addresses: readonly string[], expected?
   } catch (error) {
     run.note('failed', error.message)
   } finally {
-    const topicNames = ['t0', 't1', 'clock'].map((name) => run.prefix + name)
+    const topicNames = ['t0', 't1', 'clock', 'a.b'].map((name) => run.prefix + name)
     await run.send('deleteTopics', { topicNames, timeoutMs: 30_000 }, { version: 5 }).finally(() => run.close())
   }
   return run
@@ -91,6 +105,7 @@ async function prepare(run: Run, kind: string) {
       protocolType: rng.pick(['consumer', 'consumer', 'connect']),
     } as ClassicGroup,
     consumers: [] as Consumer[],
+    sharer: {} as Sharer,
     assignor: rng.pick([null, 'uniform', 'range']),
   }
   // Kafka creates its internal topics when a client first looks for a coordinator.

@@ -8,6 +8,7 @@ import { testEffects } from '../../helper/effects.ts'
 import { acquainted, meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
+import { shareEffectsOfBrokers, shareEffectsOfGroups } from './share-effects.ts'
 import {
   addressOf,
   addUser,
@@ -211,6 +212,7 @@ testEffects(test, brokerConfigs, prepare, {
       assert.is(await alter(client, 'broker', '', given), 'OK')
     },
   ),
+  ...shareEffectsOfBrokers,
   'group.min.session.timeout.ms': [5_999, joinWith(5_999), true, false],
   'group.max.session.timeout.ms': [1_800_001, joinWith(1_800_001), true, false],
   'num.partitions': [2, asBroker(async (client) => (await created(client)).numPartitions), 2, 1],
@@ -250,6 +252,7 @@ testEffects(
     return prepare(tools)
   },
   {
+    ...shareEffectsOfGroups,
     'consumer.heartbeat.interval.ms': [7_000, asMember(({ heartbeatIntervalMs }) => heartbeatIntervalMs), 7_000, 2_000],
     'consumer.session.timeout.ms': [
       60_000,
@@ -270,7 +273,7 @@ test('configs that cannot have their effect are refused, and a default yields to
   assert.is(await create(client, 't', { 'unclean.leader.election.enable': 'true' }), 'INVALID_CONFIG')
   assert.is(await create(client, 't', { 'remote.storage.enable': 'true' }), 'INVALID_CONFIG')
   assert.is(await create(client, 't', { 'unclean.leader.election.enable': 'FALSE', 'retention.bytes': 2 ** 30 }), 'OK')
-  assert.is(await alter(client, 'group', 'g', { 'share.isolation.level': 'read_committed' }), 'INVALID_CONFIG')
+  assert.is(await alter(client, 'group', 'g', { 'streams.num.standby.replicas': 1 }), 'INVALID_CONFIG')
   assert.is(await alter(client, 'group', 'g', { 'consumer.session.timeout.ms': 60_001 }), 'INVALID_CONFIG')
   assert.is(await alter(client, 'broker', '', { 'log.dirs': '/x' }), 'INVALID_REQUEST')
   await peer.log('native').create()

@@ -42,10 +42,13 @@ export async function memberOf(client, memberId, { groupId = 'workers', topic = 
       return got.join(' ')
     },
     /** Acknowledges consecutive offsets, each with its own type. */
-    async ack(firstOffset, ...names) {
+    ack(firstOffset, ...names) {
       const acknowledgeTypes = names.map((name) => types[name])
-      const topics = topicsOf([{ firstOffset, lastOffset: firstOffset + names.length - 1, acknowledgeTypes }])
-      const request = { groupId, memberId, shareSessionEpoch: epoch++, topics, isRenewAck: names.includes('renew') }
+      const lastOffset = firstOffset + names.length - 1
+      return member.acknowledge([{ firstOffset, lastOffset, acknowledgeTypes }], names.includes('renew'))
+    },
+    async acknowledge(batches, isRenewAck = false) {
+      const request = { groupId, memberId, shareSessionEpoch: epoch++, topics: topicsOf(batches), isRenewAck }
       const { errorCode, responses } = await client.send('shareAcknowledge', request)
       return nameOfCode(errorCode || responses[0].partitions[0].errorCode)
     },

@@ -56,8 +56,10 @@ export const shareFetchHandlers: Handlers<'shareFetch' | 'shareAcknowledge'> = {
     }),
 }
 
-function memberKeyOf({ groupId, memberId }: Acknowledging, { session }: Call): string {
-  if (groupId === null || groupId === '') fail('INVALID_REQUEST', 'The group id is missing.')
+function memberKeyOf({ groupId, memberId, shareSessionEpoch }: Acknowledging, { session }: Call): string {
+  if (groupId === null) fail('INVALID_REQUEST', 'The group id is missing.')
+  if (groupId === '')
+    fail(shareSessionEpoch === opens ? 'INVALID_REQUEST' : 'SHARE_SESSION_NOT_FOUND', 'The group id is empty.')
   requireShareGroup(session, groupId)
   if (!memberId || memberId.length > memberIdCharsMax) fail('INVALID_REQUEST', 'The member id is invalid.')
   return JSON.stringify([groupId, memberId])

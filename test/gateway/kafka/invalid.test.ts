@@ -1,0 +1,59 @@
+/** Requests that Kafka refuses, and requests about what Grapevine lacks. The differential test compares many more. */
+import * as assert from 'uvu/assert'
+import { eventsOf, peerOf } from '../../helper/mesh.ts'
+import { suite } from '../../helper/suite.ts'
+import { addressOf, connect, create, nameOfCode, produce } from './tools.ts'
+
+const test = suite('kafka invalid requests')
+
+async function start(use, options = {}) {
+  const peer = await peerOf(use, options)
+  return { peer, client: await connect(use, await addressOf(use, peer)) }
+}
+
+test('an id is checked before a timeout', async ({ use }) => {
+  const { client } = await start(use)
+  assert.is(nameOfCode((await client.send('joinGroup', {}, 2)).errorCode), 'INVALID_GROUP_ID')
+  assert.is(nameOfCode((await client.send('initProducerId', { transactionalId: '' })).errorCode), 'INVALID_REQUEST')
+})
+
+test('no client quota is listed, and setting one is refused', async ({ use }) => {
+  const { client } = await start(use)
+  const entity = [{ entityType: 'user', entityName: 'ann' }]
+  const alter = async (remove) => {
+    const entries = [{ entity, ops: [{ key: 'producer_byte_rate', value: 1_000, remove }] }]
+    return nameOfCode((await client.send('alterClientQuotas', { entries })).entries[0].errorCode)
+  }
+  assert.equal([await alter(false), await alter(true)], ['INVALID_REQUEST', 'OK'])
+  const { errorCode, entries } = await client.send('describeClientQuotas', {}, 0)
+  assert.equal([errorCode, entries], [0, []])
+})
+
+test('a consumer without a group id keeps offsets', async ({ use }) => {
+  const { client } = await start(use)
+  await create(client, 'orders')
+  const topics = [{ name: 'orders', partitions: [{ committedOffset: 5 }] }]
+  await client.send('offsetCommit', { groupId: '', topics })
+  const { groups } = await client.send('offsetFetch', { groups: [{ groupId: '', topics: null }] })
+  assert.is(groups[0].topics[0].partitions[0].committedOffset, 5)
+})
+
+for (const exact of [false, true])
+  test(`what a release accepted is ${exact ? 'refused with exact' : 'reported, and still accepted'}`, async ({
+    use,
+  }) => {
+    const { client, peer } = await start(use, { exact })
+    const events = eventsOf(peer)
+    await create(client, 'a.b')
+    await create(client, '__consumer_offsets')
+    const outcomes = [
+      await create(client, 'a_b'),
+      await create(client, 'wide', {}, { replicationFactor: 3 }),
+      await produce(client, '__consumer_offsets', [{ value: 'a' }]),
+    ]
+    const refusals = ['INVALID_TOPIC_EXCEPTION', 'INVALID_REPLICATION_FACTOR', 'INVALID_TOPIC_EXCEPTION']
+    assert.equal(outcomes, exact ? refusals : ['OK', 'OK', 'OK'])
+    assert.is(events.filter(({ type }) => type === 'request-invalid').length, exact ? 0 : 3)
+  })
+
+test.run()
