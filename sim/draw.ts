@@ -8,6 +8,7 @@ import { withRouters } from './routers.ts'
 import { drawMixedPeers, withVisits } from './shape.ts'
 import { drawWorkload } from './workload/draw.ts'
 import { addStrictQueue } from './workload/gateway/draw.ts'
+import type { KafkaPlan } from './workload/kafka/draw.ts'
 import { drawIsolation, pulsarTimeoutMs } from './workload/pulsar/draw.ts'
 import { Rng } from './world/random.ts'
 import { withZones } from './zones.ts'
@@ -24,6 +25,7 @@ const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   selectors: [3, 4],
   commits: [3, 4],
   kafka: [3, 5],
+  shares: [3, 5],
   mqtt: [3, 5],
   sharing: [3, 5],
   metadata: [3, 5],
@@ -92,8 +94,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const blackout = wish.faults !== 'none' && random.chance(0.6)
   const shared = sharing.some((kind) => kinds.includes(kind))
   const strain =
-    kinds.includes('log') || kinds.includes('kafka') || kinds.includes('sharing') || kinds.includes('pulsar')
-      ? drawLeases(new Rng(`${seed}/leases`), kinds.includes('kafka'))
+    kinds.includes('log') || workload.kafka || kinds.includes('sharing') || kinds.includes('pulsar')
+      ? drawLeases(new Rng(`${seed}/leases`), workload.kafka)
       : shared
         ? drawStrain(new Rng(`${seed}/strain`))
         : kinds.includes('mqtt')
@@ -137,7 +139,7 @@ function drawStrain(random: Rng): { strain?: Strain } {
  * Lowers the limits of logs. Short leases cause more leader changes, and small segments let a short run remove old
  * records.
  */
-function drawLeases(random: Rng, hasCoordinator: boolean): { strain?: Strain } {
+function drawLeases(random: Rng, kafka: KafkaPlan | undefined): { strain?: Strain } {
   const logLeaseMs = random.pick([1_000, 2_000, 5_000])
   const bounds = {
     logLeaseMs,
@@ -148,7 +150,8 @@ function drawLeases(random: Rng, hasCoordinator: boolean): { strain?: Strain } {
     logRemovalMsMin: random.pick([1_000, 10_000]),
     logBasePieceBytes: random.pick([0.5, 4, 512]) * KiB,
     logCheckpointAfterBytes: random.pick([8, 64, 16_384]) * KiB,
-    ...(hasCoordinator && { coordinatorSessionMs: 4_000, kafkaSessionMsMin: 4_000 }),
+    ...(kafka && { coordinatorSessionMs: 4_000, kafkaSessionMsMin: 4_000 }),
+    ...(kafka?.shares && { kafkaShareLeaseMs: random.pick([2_000, 10_000]) }),
   }
   return { strain: { bounds } }
 }

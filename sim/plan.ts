@@ -52,6 +52,7 @@ export const workloadKinds = [
   'rebalance',
   'metadata',
   'pulsar',
+  'shares',
 ] as const
 /** One of `workloadKinds`. */
 export type WorkloadKind = (typeof workloadKinds)[number]

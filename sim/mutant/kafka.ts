@@ -73,4 +73,24 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   },
 ]
 
-export const kafkaMutants: readonly Mutant[] = faults.map((fault) => ({ ...fault, breaks: 'G9', workload: 'kafka' }))
+const ofShares: typeof faults = [
+  {
+    name: 'confirm-an-acknowledgement-before-its-commit',
+    file: 'node/gateway/kafka/share/partition.ts',
+    find: 'finished.length > 0 && this.#borrower.ack(finished),',
+    replace: 'finished.length > 0 && this.#inBackground(this.#borrower.ack(finished)),',
+    why: 'a record of a share group returns after its confirmed acknowledgement',
+  },
+  {
+    name: 'finish-a-released-record',
+    file: 'node/gateway/kafka/share/partition.ts',
+    find: 'deliveries >= this.#member.settings.deliveriesMax',
+    replace: 'deliveries >= 2',
+    why: 'a share group loses a record before the delivery limit',
+  },
+]
+
+export const kafkaMutants: readonly Mutant[] = [
+  ...faults.map((fault): Mutant => ({ ...fault, breaks: 'G9', workload: 'kafka' })),
+  ...ofShares.map((fault): Mutant => ({ ...fault, breaks: 'G9', workload: 'shares' })),
+]

@@ -27,6 +27,7 @@ export type RunKind =
   | 'names'
   | 'gateways'
   | 'kafka'
+  | 'shares'
   | 'sharing'
   | 'mqtt'
   | 'selectors'

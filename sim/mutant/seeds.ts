@@ -47,7 +47,7 @@ function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual' | 'links'>
   if (runKind === 'deletion' || runKind === 'log') return { peers: 3, seconds: 20, workload: [runKind] }
   if (runKind === 'metadata') return { seconds: 20, faults: links, workload: [runKind] }
   if (runKind === 'names') return { ...small, seconds: 20, workload: [runKind] }
-  if (['gateways', 'kafka', 'sharing', 'mqtt', 'selectors', 'commits', 'pulsar'].includes(runKind))
+  if (['gateways', 'kafka', 'shares', 'sharing', 'mqtt', 'selectors', 'commits', 'pulsar'].includes(runKind))
     return { seconds: 20, workload: [runKind] }
   const wish: Wish = { ...small, workload: [runKind] }
   if (seed % 5 === 0) return wish

@@ -5,7 +5,7 @@ import { Rng } from '../world/random.ts'
 import { drawDeletions } from './deletion/draw.ts'
 import { drawGateways } from './gateway/draw.ts'
 import { drawGroups } from './group/draw.ts'
-import { drawKafka } from './kafka/draw.ts'
+import { drawKafka, drawShares } from './kafka/draw.ts'
 import { drawLog } from './log/draw.ts'
 import { drawMqtt } from './mqtt/draw.ts'
 import { drawPulsar } from './pulsar/draw.ts'
@@ -163,6 +163,9 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   },
   kafka: ({ seed, names, safetyMs, plan }) => {
     plan.kafka = drawKafka(new Rng(`${seed}/kafka`), names, safetyMs)
+  },
+  shares: ({ seed, names, safetyMs, plan }) => {
+    plan.kafka = drawShares(new Rng(`${seed}/shares`), names, safetyMs)
   },
   mqtt: ({ seed, plan }) => {
     plan.mqtt = drawMqtt(new Rng(`${seed}/mqtt`))

@@ -13,6 +13,7 @@ import type { KafkaPlan } from './draw.ts'
 import { AssignedMember, ClassicMember, type Group } from './member.ts'
 import { runIdempotentProducer, runPlainProducer } from './producer.ts'
 import { Reader } from './reader.ts'
+import { inspectShares, type ShareGroup, ShareMember } from './share-member.ts'
 import { Transactor } from './transactor.ts'
 
 /** An operator's tool lists the peers at this interval. */
@@ -42,7 +43,7 @@ export class KafkaClients {
 }
 
 function start(site: Site): void {
-  const { producers, transactors, groups, readers } = site.kafka
+  const { producers, transactors, groups, readers, shares = [] } = site.kafka
   const writers: Client[] = []
   const writer = (name: string) => writers[writers.push(new Client(site, name)) - 1] as Client
   background(administer(writer('admin')))
@@ -57,6 +58,13 @@ function start(site: Site): void {
   const isSettled = () => writers.every(({ isDone }) => isDone)
   for (const plan of readers)
     background(new Reader(new Client(site, `${plan.isolation}-reader-${plan.peer}`, plan.peer), plan, isSettled).run())
+  for (const plan of shares) {
+    const group: ShareGroup = { ...plan, name: plan.isolation, handled: new Set(), confirmedAt: new Map() }
+    for (let at = 0; at < plan.members; at++)
+      background(new ShareMember(new Client(site, `${group.name}-member-${at}`), group).run())
+    const auditor = new Client(site, `${group.name}-auditor`)
+    background(auditor.repeat(500, async () => isSettled() && inspectShares(auditor, group)))
+  }
   const inspector = new Client(site, 'inspector')
   const names = [...groups.map(({ protocol }) => protocol), ...transactors.map((_, at) => `transactor-${at}`)]
   background(inspector.repeat(500, async () => isSettled() && inspect(inspector, names)))

@@ -9,6 +9,7 @@ export interface KafkaPlan {
   transactors: { raisesEpoch: boolean; everyMs: number; timeoutMs: number }[]
   groups: { protocol: 'classic' | 'consumer'; members: number }[]
   readers: KafkaReaderPlan[]
+  shares?: KafkaSharePlan[]
   /** The fraction of requests after which a client closes its connection instead of waiting for the response. */
   impatience: number
 }
@@ -28,6 +29,23 @@ export interface KafkaReaderPlan {
   isolation: 'committed' | 'uncommitted'
   /** The limit for each partition in a response. */
   bytesMax: number
+}
+
+export interface KafkaSharePlan {
+  isolation: KafkaReaderPlan['isolation']
+  members: number
+}
+
+/** Replaces the consumer groups with share groups. No topic is compacted, so a group must handle every record. */
+export function drawShares(random: Rng, peers: readonly string[], safetyMs: number): KafkaPlan {
+  const plan = drawKafka(random, peers, safetyMs)
+  return {
+    ...plan,
+    topics: plan.topics.map((topic) => ({ ...topic, isCompacted: false })),
+    groups: [],
+    readers: plan.readers.slice(0, 1),
+    shares: (['committed', 'uncommitted'] as const).map((isolation) => ({ isolation, members: random.int(2, 3) })),
+  }
 }
 
 export function drawKafka(random: Rng, peers: readonly string[], safetyMs: number): KafkaPlan {

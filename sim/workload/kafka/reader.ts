@@ -134,7 +134,7 @@ export class Reader {
   }
 }
 
-function* blocksIn(bytes: Buffer): Generator<Buffer> {
+export function* blocksIn(bytes: Buffer): Generator<Buffer> {
   for (let at = 0; at < bytes.length; ) {
     const end = at + lengthEnd + bytes.readInt32BE(at + lengthAt)
     yield bytes.subarray(at, end)
