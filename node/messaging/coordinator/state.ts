@@ -152,7 +152,7 @@ export class CoordinatorState {
     return {}
   }
 
-  /** Notes that a share group without members has no position in these logs. With `isDeleted`, also deletes the group. */
+  /** Notes that a share group without members has no position in these logs. `isDeleted` also deletes the group. */
   forgetShared({ group, logs, isDeleted }: Named & { logs: readonly string[]; isDeleted: boolean }): None {
     this.#shares.removeLogs(group, logs, isDeleted)
     return {}

@@ -9,7 +9,7 @@ import { fanOutComparison, fanOutWorkloads, watchedComparison, watchedWorkload }
 import { groupComparison, groupWorkload } from './group.ts'
 import { idleLinksComparison } from './idle-links.ts'
 import { jmsComparison } from './jms.ts'
-import { kafkaComparison, partitionsComparison } from './kafka.ts'
+import { kafkaComparison, partitionsComparison, shareComparison } from './kafka.ts'
 import { busyComparison, busyWorkload, hopComparison, hopWorkload, type LatencyWorkload } from './latency.ts'
 import { linkComparison } from './link.ts'
 import { logComparison, logWorkload } from './log.ts'
@@ -59,6 +59,8 @@ function all(hops: LatencyWorkload): Comparison<string>[] {
     ...quorumWorkloads.map(quorumComparison),
     kafkaComparison(1),
     kafkaComparison(3),
+    shareComparison(1),
+    shareComparison(3),
     jmsComparison(),
     mqttComparison(),
     pulsarComparison(),

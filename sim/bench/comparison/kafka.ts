@@ -2,7 +2,15 @@
 import type { Brokers } from '../brokers.ts'
 import type { Comparison, Figure, Turn } from '../compare.ts'
 import { formatKafka, kafka } from '../systems/kafka.ts'
-import { consume, createTopic, endToEndMs, type KafkaLoad, produce } from '../systems/kafka-tools.ts'
+import {
+  consume,
+  consumeShared,
+  createTopic,
+  endToEndMs,
+  type KafkaLoad,
+  produce,
+  startAtEarliest,
+} from '../systems/kafka-tools.ts'
 import { bothVersions, meanOf, rateFigure, type Served, type ServedSystems, servedComparison } from './served.ts'
 import { widthComparison } from './width.ts'
 
@@ -27,6 +35,36 @@ export function kafkaComparison(count: 1 | 3): Comparison<string> {
   })
 }
 
+export function shareComparison(count: 1 | 3): Comparison<string> {
+  const shared = [{ ...small, records: 1_000_000 }, large]
+  const cpuOf = ({ topic }: KafkaLoad) => `servers' CPU for a record (${topic})`
+  return servedComparison({
+    ...kafkaSystems(count),
+    name: count === 1 ? 'share' : 'share-3',
+    title: `Kafka: one share consumer of ${partitions} partitions with a replication factor of ${count}`,
+    figures: [
+      ...['consume', ...shared.map(({ topic }) => `consume (${topic})`)].map(rateFigure),
+      ...shared.map((load): Figure => ({ name: cpuOf(load), unit: ' µs', better: 'less' })),
+    ],
+    aims: [{ of: 'grapevine', figure: 'consume', to: 'kafka', ratio: 1.5 }],
+    async measure(brokers) {
+      const figures: Turn['figures'] = {}
+      const rates = []
+      for (const load of shared) {
+        await createTopic(brokers, load.topic, partitions)
+        await produce(brokers, load)
+        await startAtEarliest(brokers, load.topic)
+        const before = brokers.total('processorMs')
+        const rate = await consumeShared(brokers, load, load.topic)
+        figures[cpuOf(load)] = ((brokers.total('processorMs') - before) / load.records) * 1_000
+        figures[`consume (${load.topic})`] = rate
+        rates.push(rate)
+      }
+      return { ...figures, consume: meanOf(rates) }
+    },
+  })
+}
+
 export function partitionsComparison(): Comparison<string> {
   return widthComparison({
     ...kafkaSystems(1),
@@ -45,6 +83,8 @@ export function kafkaSystems(count: number): ServedSystems {
     `offsets.topic.replication.factor=${count}`,
     `min.insync.replicas=${Math.floor(count / 2) + 1}`,
     'group.initial.rebalance.delay.ms=0',
+    `share.coordinator.state.topic.replication.factor=${count}`,
+    `share.coordinator.state.topic.min.isr=${Math.floor(count / 2) + 1}`,
   ]
   const brokers = (durability: string, ...more: string[]): Served => ({
     durability,

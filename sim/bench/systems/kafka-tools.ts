@@ -44,6 +44,26 @@ export async function consume(brokers: Brokers, { topic, records }: KafkaLoad): 
   return columns.at(-1) as number
 }
 
+/** Resolves with the records per second of a new share group, without the time for joining the group. */
+export async function consumeShared(brokers: Brokers, { topic, records }: KafkaLoad, group: string): Promise<number> {
+  const line = await tool('ShareConsumerPerformance', [
+    ...['--bootstrap-server', addressOf(brokers), '--topic', topic, '--group', group],
+    ...['--num-records', records, '--timeout', 60_000],
+  ])
+  const [, , , , perSecond, consumed] = line.split(',').map(Number)
+  if (consumed !== records) throw new Error(`records are missing: ${line}`)
+  return perSecond as number
+}
+
+/** Makes a share group start at the earliest record. */
+export async function startAtEarliest(brokers: Brokers, group: string): Promise<void> {
+  const args = ['--bootstrap-server', addressOf(brokers), '--alter', '--group', group]
+  await promisify(execFile)(java, [
+    ...['-cp', classPath, 'kafka.admin.ConfigCommand', ...args],
+    ...['--add-config', 'share.auto.offset.reset=earliest'],
+  ])
+}
+
 /** Resolves with the 99th percentile of the time from a producer to a consumer, for one record at a time. */
 export async function endToEndMs(brokers: Brokers, topic: string, records: number): Promise<number> {
   const line = await tool('EndToEndLatency', [addressOf(brokers), topic, records, 'all', 100])

@@ -31,7 +31,7 @@ export class Inbox {
     }
   }
 
-  /** Takes the records with the lowest offsets. The last batch may exceed the room, so that a member always advances. */
+  /** Takes the records with the lowest offsets. The last batch may exceed the room, so that a member advances. */
   take(room: Room): Taken {
     const loans = this.#loans.sort((a, b) => a.first - b.first || firstOpenIn(a) - firstOpenIn(b))
     const [offsets, surplus] = [new OffsetSet(), [] as OffsetRange[]]

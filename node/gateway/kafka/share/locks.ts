@@ -1,4 +1,4 @@
-/** The acquisition locks of one member in one partition, and the acknowledgements that end them. This file does no IO. */
+/** The locks of one member in one partition, and the acknowledgements that end them. This file does no IO. */
 import { type OffsetRange, OffsetSet, sizeOf } from '../../../broker/log-groups.ts'
 import type { Request } from '../codec.ts'
 import { fail } from '../errors.ts'

@@ -65,7 +65,7 @@ public class Share {
     }
   }
 
-  /** Releases every seventh record once, and renews every eleventh once. */
+  /** Releases every seventh record once, and renews the first records once. */
   static void consume(String mode) {
     var settings = settings();
     settings.putAll(Map.of("group.id", "workers", "share.acknowledgement.mode", "explicit"));
@@ -79,7 +79,7 @@ public class Share {
           if (confirmed.contains(record.value())) returned.add(record.value());
           int number = Integer.parseInt(record.value());
           if (number % 7 == 0 && record.deliveryCount().get() == 1) consumer.acknowledge(record, AcknowledgeType.RELEASE);
-          else if (number % 11 == 0 && renewed.add(record.value())) consumer.acknowledge(record, AcknowledgeType.RENEW);
+          else if (number < 100 && renewed.add(record.value())) consumer.acknowledge(record, AcknowledgeType.RENEW);
           else {
             accepted.add(record.value());
             consumer.acknowledge(record, AcknowledgeType.ACCEPT);
