@@ -75,7 +75,7 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
 
 const ofShares: typeof faults = [
   {
-    name: 'confirm-an-acknowledgement-before-its-commit',
+    name: 'answer-a-share-member-before-the-commit',
     file: 'node/gateway/kafka/share/partition.ts',
     find: 'finished.length > 0 && this.#borrower.ack(finished),',
     replace: 'finished.length > 0 && this.#inBackground(this.#borrower.ack(finished)),',

@@ -4,7 +4,7 @@
  */
 import type { Request } from './codec.ts'
 import { attempt, codes, type Failure, fail } from './errors.ts'
-import { type Call, each, type Handlers, mayOnCluster, requireCluster, type Session } from './session.ts'
+import { type Call, each, type Handlers, requireCluster, type Session } from './session.ts'
 
 type QuotaChange = Request<'alterClientQuotas'>['entries'][number]
 
@@ -28,7 +28,7 @@ export const absentHandlers: Handlers<
 > = {
   async describeClientQuotas({ components }, { session }) {
     const described = await attempt(() => {
-      if (mayOnCluster(session, 'describeConfigs') === false) fail('CLUSTER_AUTHORIZATION_FAILED')
+      requireCluster(session, 'describeConfigs')
       checkFilter(components)
       return { errorMessage: null, entries: [] }
     })

@@ -24,7 +24,7 @@ export async function sendInvalid(run: Run, topic: Topic): Promise<void> {
   }
 }
 
-export async function outcomeOf(run: Run, node: number, [api, request, version]: Invalid): Promise<unknown> {
+async function outcomeOf(run: Run, node: number, [api, request, version]: Invalid): Promise<unknown> {
   for (let left = 5; ; left--) {
     const outcome = await run.withClient(node, (client) =>
       client.send(api, request, version).then(codesIn, (error) => (client.isClosed ? 'closed' : Promise.reject(error))),
@@ -35,7 +35,7 @@ export async function outcomeOf(run: Run, node: number, [api, request, version]:
   }
 }
 
-export function invalidRequests(prefix: string, topic: Topic): Invalid[] {
+function invalidRequests(prefix: string, topic: Topic): Invalid[] {
   const blank = Object.keys(apis).flatMap((api) => (neverBlank.test(api) ? [] : [[api, {}] as Invalid]))
   const group = `${prefix}absent`
   return [

@@ -145,7 +145,8 @@ export const tables = {
     protocol: 'kafka',
     operations: Object.keys(handlers),
     refusal: /AUTHORIZATION_FAILED/,
-    open: list(`describeCluster, describeTransactions, listTransactions, listGroups, listPartitionReassignments`),
+    open: list(`describeCluster, describeTransactions, listTransactions, listGroups, listPartitionReassignments,
+      createDelegationToken, renewDelegationToken, expireDelegationToken, describeDelegationToken`),
     async attempt({ use, server, peer }, operation, name) {
       const { id } = await peer.log('theirs').transactionTarget.shape()
       const values = {

@@ -4,7 +4,7 @@ import { until } from '../../helper/until.ts'
 import { batchesIn } from './client.ts'
 import { nameOfCode } from './tools.ts'
 
-export const types = { accept: 1, release: 2, reject: 3, renew: 4 }
+const types = { accept: 1, release: 2, reject: 3, renew: 4 }
 
 export async function memberOf(client, memberId, { groupId = 'workers', topic = 'jobs' } = {}) {
   const [{ topicId }] = (await client.send('metadata', { topics: [{ name: topic }] })).topics
