@@ -57,14 +57,18 @@ testWithJava(test, 'the console tools create, describe, change and delete a topi
 
 testWithJava(test, "the console tools produce, consume, and show and reset a group's offsets", async (tools, java) => {
   const tool = toolsOn(tools, java, (await clusterOf(tools)).bootstrap)
-  await tool('producer', '--topic orders --compression-codec zstd --property parse.key=true', 'a\t1\nb\t2\nc\t3\n')
+  await tool(
+    'producer',
+    '--topic orders --compression-codec zstd --reader-property parse.key=true',
+    'a\t1\nb\t2\nc\t3\n',
+  )
   assert.is(await tool('offsets', '--topic orders'), 'orders:0:3')
-  const consume = '--topic orders --group billing --from-beginning --property print.key=true --max-messages 2'
+  const consume = '--topic orders --group billing --from-beginning --formatter-property print.key=true --max-messages 2'
   assert.is(await tool('consumer', consume), 'a 1\nb 2')
   assert.is(await tool('groups', '--list'), 'billing')
   assert.match(await tool('groups', '--describe --group billing'), 'billing orders 0 2 3 1')
   await tool('groups', '--reset-offsets --group billing --topic orders --shift-by -1 --execute')
-  assert.is(await tool('consumer', `${consume} --consumer-property group.protocol=consumer`), 'b 2\nc 3')
+  assert.is(await tool('consumer', `${consume} --command-property group.protocol=consumer`), 'b 2\nc 3')
   assert.match(await tool('groups', '--describe --group billing --state'), / Empty 0$/)
   assert.match(await tool('groups', '--delete --group billing'), 'was successful')
   assert.is(await tool('groups', '--list'), '')
@@ -77,7 +81,7 @@ testWithJava(test, 'the ACL tool grants and revokes what a user with SCRAM and T
   const tool = toolsOn(tools, java, cluster.bootstrap)
   const [root, alice] = [settingsOf(tools, 'root', 'SCRAM-SHA-512'), settingsOf(tools, 'alice', 'SCRAM-SHA-256')]
   const acls = (args: string) => tool('acls', `--command-config ${root} ${args}`)
-  const produce = () => tool('producer', `--producer.config ${alice} --topic orders --sync`, 'tea\n').catch(String)
+  const produce = () => tool('producer', `--command-config ${alice} --topic orders --sync`, 'tea\n').catch(String)
 
   assert.match(await produce(), 'TopicAuthorizationException')
   await acls('--add --allow-principal User:alice --producer --consumer --topic orders --group billing')
@@ -85,7 +89,7 @@ testWithJava(test, 'the ACL tool grants and revokes what a user with SCRAM and T
   for (const operation of ['READ', 'WRITE', 'CREATE'])
     assert.match(listed, `principal=User:alice, host=*, operation=${operation}, permissionType=ALLOW`)
   assert.is(await produce(), '')
-  const consume = `--consumer.config ${alice} --topic orders --group billing --from-beginning --max-messages 1`
+  const consume = `--command-config ${alice} --topic orders --group billing --from-beginning --max-messages 1`
   assert.is(await tool('consumer', consume), 'tea')
   await acls('--remove --force --allow-principal User:alice --operation Write --topic orders')
   assert.match(await produce(), 'TopicAuthorizationException')
