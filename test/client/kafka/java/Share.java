@@ -65,7 +65,7 @@ public class Share {
     }
   }
 
-  /** Releases every seventh record once, and renews the first records once. */
+  /** Releases every seventh record once, and renews every eleventh once. */
   static void consume(String mode) {
     var settings = settings();
     settings.putAll(Map.of("group.id", "workers", "share.acknowledgement.mode", "explicit"));
@@ -75,11 +75,15 @@ public class Share {
       consumer.subscribe(List.of("jobs"));
       while (isConsuming) {
         var done = new ArrayList<ConsumerRecord<String, String>>();
-        for (var record : consumer.poll(Duration.ofMillis(200))) {
+        var records = consumer.poll(Duration.ofMillis(200));
+        // The client of Kafka 4.3 can wait for a renewal for ever if the same commitSync() also goes to another broker.
+        boolean mayRenew = records.partitions().size() == 1;
+        for (var record : records) {
           if (confirmed.contains(record.value())) returned.add(record.value());
           int number = Integer.parseInt(record.value());
           if (number % 7 == 0 && record.deliveryCount().get() == 1) consumer.acknowledge(record, AcknowledgeType.RELEASE);
-          else if (number < 100 && renewed.add(record.value())) consumer.acknowledge(record, AcknowledgeType.RENEW);
+          else if (mayRenew && number % 11 == 0 && renewed.add(record.value()))
+            consumer.acknowledge(record, AcknowledgeType.RENEW);
           else {
             accepted.add(record.value());
             consumer.acknowledge(record, AcknowledgeType.ACCEPT);
