@@ -232,9 +232,10 @@ export class Progress {
   }
 
   /** Counts a failed delivery of each record, as long as at most `recordsMax` records have a count. */
-  addTries(from: number, to: number, recordsMax: number): void {
+  addTries(from: number, to: number, recordsMax: number, triesMax: number = Number.POSITIVE_INFINITY): void {
     for (let offset = from; offset < to; offset++)
-      if (this.#tries.size < recordsMax || this.#tries.has(offset)) this.addTry(offset)
+      if ((this.#tries.size < recordsMax || this.#tries.has(offset)) && this.triesOf(offset) < triesMax)
+        this.addTry(offset)
   }
 
   /** Returns the records in the ranges whose delivery has failed, with their counts. */

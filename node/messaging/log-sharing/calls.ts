@@ -114,6 +114,8 @@ export interface Return {
   readonly ranges: readonly OffsetRange[]
   readonly delayMs: number
   readonly isFailure: boolean
+  /** The number of failures including this one. It keeps a new leader from counting a repeated return again. */
+  readonly failures?: number
 }
 
 export interface TransactionId {

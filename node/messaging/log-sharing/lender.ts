@@ -288,11 +288,11 @@ export class Lender {
     this.lendSoon()
   }
 
-  #takeBack(seat: Seat, { ranges, delayMs, isFailure }: Return): void {
+  #takeBack(seat: Seat, { ranges, delayMs, isFailure, failures }: Return): void {
     const taken = this.#freeIn(ranges.flatMap(([from, to]) => seat.held.take(from, to)))
     for (const [from, to] of taken) {
       this.#counts.returned += to - from
-      if (isFailure) this.store.progress.addTries(from, to, limits.logTriesMax)
+      if (isFailure) this.store.progress.addTries(from, to, limits.logTriesMax, failures)
     }
     if (isFailure) this.store.onChanged()
     this.#supply?.putBack(taken, delayMs)

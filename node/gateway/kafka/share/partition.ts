@@ -126,10 +126,12 @@ export class SharePartition {
     if (done.length + released.length === 0) return undefined
     const isSpent = ({ deliveries }: Acquired) => deliveries >= this.#member.settings.deliveriesMax
     const finished = [...done, ...released.filter(isSpent)].map(({ range }) => range)
-    const ranges = released.filter((each) => !isSpent(each)).map(({ range }) => range)
+    const returned = released.filter((each) => !isSpent(each))
     return Promise.all([
       finished.length > 0 && this.#borrower.ack(finished),
-      ranges.length > 0 && this.#borrower.giveBack({ ranges, delayMs: 0, isFailure: true }),
+      ...returned.map(({ range, deliveries: failures }) =>
+        this.#borrower.giveBack({ ranges: [range], delayMs: 0, isFailure: true, failures }),
+      ),
     ])
   }
 
