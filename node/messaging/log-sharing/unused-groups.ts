@@ -6,6 +6,7 @@ import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { BlockReplica } from '../log/access/block-reads.ts'
 import type { LogContext } from '../log/context.ts'
+import { sharePrefix } from '../log-group/settings.ts'
 import { decodeMembers, groupsIn, memberPrefix } from '../log-progress/members.ts'
 
 type Sightings = Map<string, { readonly version: number; readonly since: number }>
@@ -53,7 +54,8 @@ function emptyIn({ registers }: BlockReplica, before: Sightings | undefined, now
   for (const group of groupsIn(registers.committedNames())) {
     const register = registers.get(memberPrefix + group)
     const [{ mode, members }, version, known] = [decodeMembers(register), register?.version ?? 0, before?.get(group)]
-    if (mode !== undefined && members.length === 0)
+    // Kafka's coordinator decides about its share groups.
+    if (mode !== undefined && members.length === 0 && !group.startsWith(sharePrefix))
       empty.set(group, known?.version === version ? known : { version, since: now })
   }
   return empty
