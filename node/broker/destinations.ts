@@ -177,7 +177,7 @@ export class Destinations {
         }
     const work = envelope.isExempt ? undefined : new Work(limits.routingStepsMax, tooHardToRoute)
     if (subject !== undefined) {
-      if (!isPermitted) requirePublishable(this.#guard, subject)
+      if (!isPermitted) requirePublishable(this.#parts, this.#guard, subject)
       // Others may depend on the binding of a user who has left the namespace, so that binding passes everything.
       const mayRead = (name: string) => {
         const user = this.#parts.users.accounts.find(name)

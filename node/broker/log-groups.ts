@@ -5,7 +5,8 @@
 
 import type { TopicName } from '../base/types.ts'
 import type { Logs } from '../messaging/log-api/logs.ts'
-import { groupNameOf, sharePrefix, subscriptionNameOf } from '../messaging/log-group/settings.ts'
+import { groupNameOf, subscriptionNameOf } from '../messaging/log-group/settings.ts'
+import { sharePrefix } from '../messaging/log-progress/members.ts'
 import { Borrower, type BorrowerOptions, type LoanSink } from '../messaging/log-sharing/borrower.ts'
 import type {
   Call,

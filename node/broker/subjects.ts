@@ -14,6 +14,7 @@ import { SubjectSubscription } from '../messaging/subject/subscription.ts'
 import { brokerErrors } from './errors.ts'
 import type { Guard } from './guard.ts'
 import type { BrokerParts } from './parts.ts'
+import { mayRouteSubject } from './topic-exchange.ts'
 
 export type {
   Qos,
@@ -41,9 +42,10 @@ export interface FilterRequest {
 }
 
 /** Throws `BrokerError` unless the name is a subject to which the user may publish. */
-export function requirePublishable(guard: Guard, { name }: SubjectAddress): void {
+export function requirePublishable({ parameters }: BrokerParts, guard: Guard, { name }: SubjectAddress): void {
   if (!isSubjectName(name)) throw guard.refusal('invalid-name', 'subject', name)
   guard.require('write', 'subject', name)
+  if (!mayRouteSubject(parameters, guard, 'write', name)) throw guard.denial('write', 'subject', name)
 }
 
 /** Calls throw or reject with `BrokerError`. Calls that read can also reject with `ReadTimeout`. */
@@ -63,7 +65,8 @@ export class ScopeSubjects {
   }
 
   /** A filter can match subjects that the permission's pattern does not, so each message is checked too. */
-  readonly mayRead = (name: string): boolean => this.#guard.may('read', name)
+  readonly mayRead = (name: string): boolean =>
+    this.#guard.may('read', name) && mayRouteSubject(this.#parts.parameters, this.#guard, 'read', name)
 
   /** Makes this peer store the namespace's sessions and messages, so that it has them before a client moves here. */
   prepare(): void {
@@ -76,7 +79,7 @@ export class ScopeSubjects {
 
   requireReadable(filter: string): void {
     if (!isSubjectFilter(filter)) throw this.#guard.refusal('invalid-name', 'subject', filter)
-    this.#guard.require('read', 'subject', filter)
+    if (!this.mayRead(filter)) throw this.#guard.denial('read', 'subject', filter)
   }
 
   /**
@@ -130,7 +133,7 @@ export class ScopeSubjects {
     sink: SubjectSink,
     options: SessionOptions,
   ): Promise<{ session: Session; reading: SessionReading } | undefined> {
-    if (options.will !== undefined) requirePublishable(this.#guard, options.will.subject)
+    if (options.will !== undefined) requirePublishable(this.#parts, this.#guard, options.will.subject)
     const space = this.#space
     const [sessions, readers] = await Promise.all([space.sessions(), space.readers('open')])
     const { namespace, user } = this.#guard

@@ -5,7 +5,7 @@
 import type { TopicName } from '../base/types.ts'
 import { storedNameOf } from '../base/wire/namespace.ts'
 import { isSubjectName } from '../base/wire/subject.ts'
-import { sharePrefix } from './guard.ts'
+import { type Guard, sharePrefix } from './guard.ts'
 import type { Parameters } from './parameters.ts'
 import type { User } from './permissions.ts'
 
@@ -13,11 +13,9 @@ export const topicExchange = 'amq.topic'
 /** The vhost parameter that makes every peer copy the exchange's messages to subjects. */
 const feedsSubjects = 'feeds_subjects'
 
-const swapped: Readonly<Record<string, string>> = { '.': '/', '/': '.', '+': '*' }
-
 /** Converts a subject or a filter. */
 export function routeOfSubject(name: string): string {
-  return name.replace(/[./+]/g, (character) => swapped[character] as string)
+  return name.replaceAll('/', '.').replaceAll('+', '*')
 }
 
 /** Returns the subjects that also get a message, which has passed these exchanges. */
@@ -29,15 +27,28 @@ export function subjectsFedBy(
 ): string[] {
   if (!passed.has(storedNameOf(namespace, topicExchange) as TopicName)) return []
   if (parameters.get('vhost', namespace, feedsSubjects) !== true) return []
-  return routes
-    .map((route) => route.replace(/[./]/g, (character) => swapped[character] as string))
-    .filter(isSubjectName)
+  return routes.map((route) => route.replaceAll('.', '/')).filter(isSubjectName)
 }
 
 /** Rejects with `RegistryFull`. */
 export async function feedSubjects(parameters: Parameters, namespace: string): Promise<void> {
   if (parameters.get('vhost', namespace, feedsSubjects) !== true)
     await parameters.set('vhost', [namespace, feedsSubjects], true)
+}
+
+/**
+ * Whether the user's limits on routing keys allow a subject or a filter. They apply on every listener, because a
+ * subject can carry the messages of the exchange.
+ */
+export function mayRouteSubject(
+  parameters: Parameters,
+  { user, namespace }: Pick<Guard, 'user' | 'namespace'>,
+  right: 'write' | 'read',
+  name: string,
+): boolean {
+  if (user.mayRoute !== undefined) return user.mayRoute(right, namespace, name, routeOfSubject(name))
+  if (user.isUnrestricted || parameters.get('vhost', namespace, feedsSubjects) !== true) return true
+  return parameters.mayRoute(right, [user, namespace, topicExchange], routeOfSubject(name))
 }
 
 /** Gives a user, for each subject, the rights that the user has for its routing key in the exchange. */

@@ -10,6 +10,7 @@ import { BrokerError } from '../../broker/errors.ts'
 import { Guard } from '../../broker/guard.ts'
 import { anybody } from '../../broker/permissions.ts'
 import type { TokenUser } from '../../broker/token-user.ts'
+import { mayRouteSubject } from '../../broker/topic-exchange.ts'
 import type { Broker } from '../contract.ts'
 import { fieldsOf, type Level, levels, type Need, type Permission, type Permit } from './api/need.ts'
 
@@ -153,6 +154,12 @@ export class Caller implements Permit {
     const [{ account, broker }, stored, route] = [this.#user, this.#text(exchange), this.#text(given ?? '')]
     if (!broker.parameters.mayRoute(right, [account, namespaceOf(stored), nameOf(stored)], route))
       throw this.#refusal(`its topic permissions do not allow the routing key ${quoted(route)}`)
+  }
+
+  requireSubjectRoute(right: 'write' | 'read', namespace: unknown, given: unknown): void {
+    const [guard, name] = [this.#guardOf(this.#text(namespace)), this.#text(given)]
+    if (this.#user !== undefined && !mayRouteSubject(this.#user.broker.parameters, guard, right, name))
+      throw this.#refusal(`its topic permissions do not allow the subject ${quoted(name)}`)
   }
 
   requireExchange(given: unknown, route: unknown): void {

@@ -16,6 +16,8 @@ export interface Route {
   /** Without an exchange, `key` is the name of a queue. */
   readonly exchange: string | undefined
   readonly key: string
+  /** Further routing keys. */
+  readonly copies?: readonly string[]
   /** If true, a send that reaches no queue fails with `Unroutable`. */
   readonly isMandatory?: boolean
   /** Creates what a send needs. Returns undefined if nothing is missing. */

@@ -59,6 +59,10 @@ export function withOwnRights(user: User): User {
       return user.namespaces
     },
     mayEnter: (namespace) => user.mayEnter(namespace),
+    ...(user.mayRoute && {
+      mayRoute: (right, namespace, name, route) =>
+        user.mayRoute?.(right, namespace, name, route) || name.startsWith(temporarySubjects),
+    }),
     may: (right, namespace, name) =>
       user.may(right, namespace, name) || isOwnQueue(name) || name.startsWith(temporarySubjects),
   }

@@ -77,8 +77,10 @@ export class Sender {
     const expiresMs = expiration > 0 && expiration < never ? Math.max(1, Math.ceil(expiration - from)) : undefined
     const rank = message.rank ?? Math.max(0, Math.min(message.priority, limits.queuePriorityMax))
     if (to.route !== undefined) {
-      const { exchange, key } = to.route
-      return [{ destination: to, envelope: { exchange, routes: [key], headers, expiresMs, rank, schedule }, body }]
+      const { exchange, key, copies = [] } = to.route
+      return [
+        { destination: to, envelope: { exchange, routes: [key, ...copies], headers, expiresMs, rank, schedule }, body },
+      ]
     }
     return partsOf(to).map((destination, at) => {
       const subject = isTopic(destination) ? { name: subjectOf(destination), origin: origin(), retain } : undefined

@@ -85,7 +85,7 @@ export function destinationFor(
   {
     settings = durableQueue,
     ...more
-  }: { settings?: QueueSettings } & Partial<Pick<Route, 'isMandatory' | 'open'>> = {},
+  }: { settings?: QueueSettings } & Partial<Pick<Route, 'isMandatory' | 'open' | 'copies'>> = {},
 ): Destination {
   const [exchange, key = ''] = 'queue' in address ? ['', address.queue] : [address.exchange, address.key]
   if (Buffer.byteLength(key) > limits.routeBytesMax)

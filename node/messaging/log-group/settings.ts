@@ -1,4 +1,5 @@
 /** Validates the options of groups on logs. */
+
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { LogGroupOptions, StartPosition, TopicName } from '../../base/types.ts'
@@ -6,6 +7,7 @@ import { checkOptions, invalidOption } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
 import { groupNameMax } from '../../base/wire/topic.ts'
 import { checkDeadLetter, commonShape, leaseShape } from '../group/settings.ts'
+import { sharePrefix } from '../log-progress/members.ts'
 
 const position = z.union([z.enum(['earliest', 'latest']), z.date()])
 
@@ -29,9 +31,6 @@ export type CheckedLogGroupOptions = Required<Omit<LogGroupOptions, 'deadLetter'
 
 /** The prefix of the groups of Kafka clients. No other group has it, because a colon is not allowed in a name. */
 export const coordinatedPrefix = 'kafka:'
-
-/** The prefix of Kafka's share groups, which are shared groups. */
-export const sharePrefix = 'share:'
 
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 

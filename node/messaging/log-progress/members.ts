@@ -28,6 +28,9 @@ const stored = z.object({
   mode: z.enum(['shared', 'keys', 'exclusive', 'failover']).optional(),
 })
 
+/** The prefix of Kafka's share groups, which are shared groups. */
+export const sharePrefix = 'share:'
+
 export const memberPrefix = 'members/'
 
 /**

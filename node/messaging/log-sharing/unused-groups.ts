@@ -6,8 +6,7 @@ import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { BlockReplica } from '../log/access/block-reads.ts'
 import type { LogContext } from '../log/context.ts'
-import { sharePrefix } from '../log-group/settings.ts'
-import { decodeMembers, groupsIn, memberPrefix } from '../log-progress/members.ts'
+import { decodeMembers, groupsIn, memberPrefix, sharePrefix } from '../log-progress/members.ts'
 
 type Sightings = Map<string, { readonly version: number; readonly since: number }>
 

@@ -50,7 +50,7 @@ test('a message reaches MQTT once from MQTT and from a bound exchange, and a wil
   dying.client.stream.destroy()
   assert.equal(
     (await received(channel, 'all', 3)).map(({ fields }) => fields.routingKey),
-    ['a.b/c', 'a.b', 'a.will'],
+    ['a.b.c', 'a.b', 'a.will'],
   )
   await until(() => got.length >= 3)
   assert.equal(got, ['a/b.c 1', 'a/b 2', 'a/will 3'])
@@ -116,6 +116,17 @@ test('each protocol needs the permissions of AMQP 0-9-1', async ({ use }) => {
     [(await manage('DELETE', '/queues/secret'))[0], (await manage('PUT', '/queues/open', {}))[0]],
     [403, 201],
   )
+})
+
+test('the annotation x-cc adds routing keys', async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  const channel = await channelTo(use, endpoint)
+  await channel.assertQueue('copies')
+  await channel.bindQueue('copies', 'amq.direct', 'audit')
+  const connection = await connectTo(use, use(await serveAmqp({ peer: endpoint.peer, ...rabbit })))
+  const send = await senderOf(connection, '/exchanges/amq.direct/orders')
+  await send({ body: 'tea', message_annotations: { 'x-cc': ['audit'] } })
+  assert.is((await received(channel, 'copies', 1))[0].fields.routingKey, 'orders')
 })
 
 test('management links declare, bind, count, purge and delete', async ({ use }) => {

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectAmqp } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
+import { feedSubjects } from '../../../node/broker/topic-exchange.ts'
 import { brokerOf } from '../../../node/gateway/contract.ts'
 import { connectPeer, startGateway } from '../../../node/index.ts'
 import { serve } from '../../../node/serve.ts'
@@ -230,6 +231,34 @@ test(
   },
   slow,
 )
+
+test('limits on routing keys also hold for subjects in the HTTP API and in the default dialect', async ({ use }) => {
+  const [provider, peer] = [await providerOf(use), await peerOf(use)]
+  const { oidc } = provider
+  await peer.users.add('app', { password: 'secret' })
+  await peer.users.setRights('app', '/', { configure: '.*', write: '.*', read: '.*' })
+  const { parameters } = brokerOf(peer, 'test')
+  await parameters.set('userRoutes', ['app', '/', 'amq.topic'], { write: '^app\\.', read: '^app\\.' })
+  await feedSubjects(parameters, '/')
+  const [{ address }, mqtt] = [use(await startGateway({ peer, oidc })), await addressOf(use, peer, 'mqtt', { oidc })]
+  const token = await provider.sign(scopesOf('read:*/*/{sub}.*', 'write:*/*/{sub}.*', 'configure:*/*'))
+  await peer.queue('mine').stats()
+  for (const password of [token, 'secret']) {
+    const subjects = use(await connectPeer({ api: `http://${address}`, user: 'app', password })).subjects()
+    const device = await connectAsync(`mqtt://${mqtt}`, { username: 'app', password, protocolVersion: 5 })
+    use(() => device.endAsync())
+    for (const act of [
+      (name) => subjects.publish(`${name}/heat`, 1),
+      (name) => subjects.retained(`${name}/#`),
+      (name) => subjects.bind('mine', `${name}/#`),
+      (name) => device.publishAsync(`${name}/heat`, '1', { qos: 1 }),
+      (name) => device.subscribeAsync(`${name}/#`),
+    ]) {
+      await act('app')
+      assert.instance(await act('bob').catch((error) => error), Error, String(act))
+    }
+  }
+})
 
 test(
   'an idle Kafka client can log in again after the expiry, but only as the same user',

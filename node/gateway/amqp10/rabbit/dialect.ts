@@ -64,7 +64,7 @@ export class RabbitDialect {
 
   /** Throws `AmqpError` or `JmsError`. */
   sendOf(bytes: Buffer, { address }: Terminus): [Destination, JmsMessage] {
-    const { message, standard } = rabbitMessageIn(bytes, this.scope.clock.now())
+    const { message, standard, copies } = rabbitMessageIn(bytes, this.scope.clock.now())
     const { to, subject, userId } = standard
     if (userId?.length && !mayClaim(this.broker, this.#login, Buffer.from(userId).toString()))
       throw new AmqpError('amqp:unauthorized-access', 'the field user-id must be the name of the authenticated user')
@@ -72,7 +72,7 @@ export class RabbitDialect {
       throw new AmqpError('amqp:precondition-failed', 'a message on a link without an address needs the field to')
     const target = address ?? addressIn(to as string)
     const keyed = 'exchange' in target ? { ...target, key: target.key ?? subject } : target
-    return [destinationFor(this.scope, keyed, { isMandatory: true }), message]
+    return [destinationFor(this.scope, keyed, { isMandatory: true, copies }), message]
   }
 
   /** Also returns the filters that take effect. Throws `AmqpError` or `JmsError`. */

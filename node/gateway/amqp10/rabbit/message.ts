@@ -29,7 +29,10 @@ export function fieldsOf<N extends 'header' | 'properties'>(sections: readonly S
 }
 
 /** Throws `AmqpError`. */
-export function rabbitMessageIn(bytes: Buffer, now: number): { message: JmsMessage; standard: Fields<'properties'> } {
+export function rabbitMessageIn(
+  bytes: Buffer,
+  now: number,
+): { message: JmsMessage; standard: Fields<'properties'>; copies: string[] } {
   const { message } = messageIn(bytes, now)
   const sections = sectionsIn(bytes)
   const [{ priority, ttl }, standard] = [fieldsOf(sections, 'header'), fieldsOf(sections, 'properties')]
@@ -60,7 +63,10 @@ export function rabbitMessageIn(bytes: Buffer, now: number): { message: JmsMessa
   if (typeof annotations['x-delay'] === 'number')
     properties.set('x-delay', { text: `${annotations['x-delay']}`, type: 'number' })
   const native = { ...message.native, ...exact }
-  return { message: { ...message, properties, rank: priority ?? 0, expiration, native }, standard }
+  const copies = annotations['x-cc'] ?? []
+  if (!Array.isArray(copies) || !copies.every((key) => typeof key === 'string'))
+    throw new AmqpError('amqp:invalid-field', 'the annotation x-cc must be a list of strings')
+  return { message: { ...message, properties, rank: priority ?? 0, expiration, native }, standard, copies }
 }
 
 /** Returns the parts of the encoded message. A large body is not copied. */

@@ -24,6 +24,8 @@ export interface Permit {
   requireReadingAll(namespace: unknown): void
   /** Applies RabbitMQ's topic permissions. */
   requireRoute(right: 'write' | 'read', exchange: unknown, route: unknown): void
+  /** Applies them to a subject or a filter. */
+  requireSubjectRoute(right: 'write' | 'read', namespace: unknown, name: unknown): void
   /** Counts the request against the namespace's quotas of storage and rate. Throws with status 507 or 429. */
   spend(namespace: unknown): void
   /** For a request that opens a queue. A new queue needs `configure`, and is refused with status 507 at the quota. */
@@ -130,11 +132,18 @@ export function onSchema(permission: Permission): Rule {
 export const readsSubjects: Rule = ({ namespace = defaultNamespace, filter, name }, permit) => {
   if (name === undefined && !/[+#]/.test(String(filter))) permit.requireIn('read', namespace, filter)
   else permit.requireReadingAll(namespace)
+  // A durable subscription can have other filters already.
+  permit.requireSubjectRoute('read', namespace, name === undefined ? (filter ?? '#') : '#')
+}
+
+export const writesSubject: Rule = ({ namespace = defaultNamespace, subject }, permit) => {
+  permit.requireIn('write', namespace, subject)
+  permit.requireSubjectRoute('write', namespace, subject)
 }
 
 /** For an `AddressedMessage`. */
 export const sendsMessage: Rule = ({ queue, exchange, route, subject }, permit) => {
-  if (subject !== undefined) permit.requireIn('write', defaultNamespace, subject)
+  if (subject !== undefined) writesSubject({ subject }, permit)
   if (exchange !== undefined) permit.requireExchange(exchange, route)
   if (queue !== undefined || (subject ?? exchange) === undefined) {
     permit.require('write', queue)

@@ -4,7 +4,7 @@ import type { SubjectBinding, SubjectLogBinding, SubjectSubscriber, SubjectValue
 import { defaultNamespace, storedNameOf } from '../../../base/wire/namespace.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions } from './definition.ts'
-import { all, onNamed, readsSubjects, seesNamespace } from './need.ts'
+import { all, onNamed, readsSubjects, seesNamespace, writesSubject } from './need.ts'
 
 const inNamespace = z.strictObject({ namespace: z.string().optional() })
 const bindBody = inNamespace.extend({ queue: z.string(), filter: z.string(), where: z.string().optional() })
@@ -24,7 +24,7 @@ const publishBody = publishedValue(
 export const subjectApi = {
   'POST /v1/subject/publish': {
     summary: 'Publishes a message to a subject. The value is text or base64.',
-    needs: all(onNamed('write', 'subject'), ({ namespace }, permit) => permit.spend(namespace ?? defaultNamespace)),
+    needs: all(writesSubject, ({ namespace }, permit) => permit.spend(namespace ?? defaultNamespace)),
     publishes: true,
     body: publishBody,
   },
