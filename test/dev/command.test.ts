@@ -67,6 +67,24 @@ test(
   slow,
 )
 
+test(
+  'a request that RabbitMQ refuses is reported, and refused with --exact',
+  async (tools) => {
+    const here = new Neighbourhood(tools)
+    const script = `
+      const { connect } = await import(${JSON.stringify(import.meta.resolve('amqplib'))})
+      const channel = (await (await connect(process.env.AMQP_URL)).createChannel()).on('error', () => {})
+      const quorum = { durable: false, arguments: { 'x-queue-type': 'quorum' } }
+      console.log((await channel.assertQueue('jobs', quorum).catch((error) => error)).code)
+      process.exit()`
+    const run = (...more) => ok(here.run([...dev, '--serve', 'amqp', ...more, '--', process.execPath, '-e', script]))
+    const [lenient, exact] = await Promise.all([run(), run('--exact')])
+    assert.match(lenient.stderr, 'RabbitMQ refuses a non-durable quorum queue')
+    assert.equal([String(lenient.stdout), String(exact.stdout)], ['undefined\n', '406\n'])
+  },
+  slow,
+)
+
 test('a port that is taken is named, with the way out', async (tools) => {
   const here = new Neighbourhood(tools)
   const server = createServer().listen(1883, '127.0.0.91')
