@@ -45,8 +45,8 @@ export class Connection implements Conversation {
   readonly #parts: ConnectionParts
   readonly #reader: FrameReader
   #open: { readonly session: Session; readonly handles: Handles; readonly login: Login } | undefined
-  /** Set if the client can renew its token. `askedAt` is the time of an unanswered challenge. */
-  #renewal: { askedAt?: number | undefined } | undefined
+  /** Set if the client can renew its token. `askedAt` is the time of the first challenge for this token. */
+  #renewal: { askedAt?: number | undefined; isAsking?: boolean } | undefined
   #software: string | undefined
   #isOver = false
 
@@ -83,10 +83,11 @@ export class Connection implements Conversation {
   onExpired(): boolean {
     const [renewal, now] = [this.#renewal, this.#parts.client.clock.now()]
     if (renewal === undefined) return false
-    if (renewal.askedAt === undefined)
+    if (!renewal.isAsking)
       this.#send('authChallenge', { challenge: { method: 'token', data: Buffer.from('PulsarAuthRefresh') } })
     renewal.askedAt ??= now
-    return now - renewal.askedAt < limits.clientRenewMs / 2
+    renewal.isAsking = true
+    return now - renewal.askedAt < 1.5 * limits.clientRenewMs
   }
 
   renew(): void {}
@@ -115,7 +116,7 @@ export class Connection implements Conversation {
       return
     }
     const open = this.#open
-    if (name === 'authResponse' && open !== undefined && this.#renewal?.askedAt !== undefined) {
+    if (name === 'authResponse' && open !== undefined && this.#renewal?.isAsking) {
       this.#renewToken(command as Command<typeof name>, open.login).catch((error) =>
         this.#refuse('ServiceNotReady', Object(error).message),
       )
@@ -185,10 +186,11 @@ export class Connection implements Conversation {
     })
   }
 
+  /** Clients cache a token a little beyond its expiry, so a client whose answer is refused is asked once more. */
   async #renewToken({ response }: Command<'authResponse'>, login: Login): Promise<void> {
     const { logins, client } = this.#parts
-    if (await logins.renewWithToken(login, response?.data?.toString() ?? '', client.ends.remoteHost)) this.#renewal = {}
-    else this.#refuse('AuthenticationError', 'the token has expired, and the new one is refused')
+    const isRenewed = await logins.renewWithToken(login, response?.data?.toString() ?? '', client.ends.remoteHost)
+    this.#renewal = isRenewed ? {} : { askedAt: this.#renewal?.askedAt }
   }
 
   readonly #send: Session['send'] = (name, command, entry) => {

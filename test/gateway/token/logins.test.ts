@@ -291,13 +291,14 @@ test(
     const token = await provider.sign(inSeconds(3))
     const open = (renewsToken) => PulsarClient.open(use, address, { token, clientFeatures: { renewsToken } })
     const [renewed, silent, stale, unable] = await Promise.all([true, true, true, false].map(open))
-    const answers = [await provider.token(), token]
-    await until(
-      () => [renewed, stale].every(({ notices }) => notices.some(({ name }) => name === 'authChallenge')),
-      10_000,
-    )
-    for (const [at, client] of [renewed, stale].entries())
-      client.write('authResponse', { response: { method: 'token', data: Buffer.from(answers[at]) } })
+    const answer = async (client, tokens) => {
+      for (const [at, each] of tokens.entries()) {
+        await until(() => client.notices.filter(({ name }) => name === 'authChallenge').length > at, 10_000)
+        client.write('authResponse', { response: { method: 'token', data: Buffer.from(each) } })
+      }
+    }
+    // A client may first answer with the token that it has cached.
+    await Promise.all([answer(renewed, [token, await provider.token()]), answer(stale, [token, token])])
     await until(() => silent.isClosed && stale.isClosed && unable.isClosed, 10_000)
     await (await renewed.producer('orders')).send('tea')
   },
