@@ -1,5 +1,6 @@
 /** Runs the simulator for one seed after another, and prints a line of JSON for each. Stops at the first violation. */
 import { writeSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { drawPlan } from '../draw.ts'
 import type { Flags } from '../fault/fault.ts'
 import { type FaultKind, kindsWith } from '../fault/kinds.ts'
@@ -78,5 +79,7 @@ for (let seed = Number(from); seed <= Number(to); seed++) {
   const verdict = await verdictOf(seed, process.argv[4] as RunKind)
   writeSync(1, `${JSON.stringify(verdict)}\n`)
   if (!verdict.ok) break
+  // A simulation never returns to the event loop, and V8 keeps the targets of weak references until then.
+  await sleep(10)
 }
 process.exit()

@@ -160,7 +160,10 @@ export class SubjectLogs {
           time: parts.clock.now(),
         })
     })
-    await forwarder.run(AbortSignal.any([signal, deleted.signal]))
+    // Node keeps a signal from `AbortSignal.any` alive, and with it each peer that has crashed in a simulation.
+    if (signal.aborted) deleted.abort()
+    signal.addEventListener('abort', () => deleted.abort())
+    await forwarder.run(deleted.signal)
     watching.cancel()
     endTrouble?.()
     // This peer may have claimed the session again while another peer deleted it.
