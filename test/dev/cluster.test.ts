@@ -87,14 +87,14 @@ test(
 test("RabbitMQ's definitions take effect, or cause a warning", async ({ use }) => {
   const queue = (name, more) => ({ name, vhost: '/', durable: true, ...more })
   const definitions = {
-    queues: [queue('plain', { durable: false }), queue('stream', { arguments: { 'x-queue-type': 'stream' } })],
+    queues: [queue('plain', { durable: false }), queue('other', { arguments: { 'x-queue-type': 'other' } })],
     users: [{ name: 'ann', password: 'secret', tags: [] }],
     permissions: [{ user: 'ann', vhost: '/', configure: '', write: '', read: '' }],
     topic_permissions: [{ user: 'ann', vhost: '/', exchange: 'amq.topic', write: '^$', read: '^$' }],
   }
   const { env, warnings } = use(await startCluster({ serve: ['amqp'], definitions }))
   assert.equal(warnings, [
-    'skipped queue stream: the queue type stream is not supported',
+    'skipped queue other: the queue type other is not supported',
     'passwords and permissions are not checked: use `grapevine up` to test them',
   ])
   const channel = await use(await connect(`amqp://ann:wrong@${new URL(env.AMQP_URL).host}`)).createConfirmChannel()
@@ -102,7 +102,7 @@ test("RabbitMQ's definitions take effect, or cause a warning", async ({ use }) =
   channel.publish('amq.topic', 'a', Buffer.from('1'))
   await channel.waitForConfirms()
   assert.is((await channel.checkQueue('plain')).messageCount, 1)
-  assert.match(await startCluster({ serve: [], definitions, strict: true }).catch(String), 'skipped queue stream')
+  assert.match(await startCluster({ serve: [], definitions, strict: true }).catch(String), 'skipped queue other')
 })
 
 test('wrong options are refused', async ({ dir }) => {
