@@ -11,7 +11,7 @@ import {
   type OffsetCommit,
   type SentRecord,
 } from '../workload/kafka/history.ts'
-import type { Coverage } from './coverage.ts'
+import { type Coverage, tally } from './coverage.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 import { type Commit, commitCoverage, lostAt, minorityCommits } from './majority.ts'
 
@@ -27,11 +27,13 @@ export class Kafka implements Judge {
 
   coverage(): Coverage[] {
     const { kafka, now } = this.#evidence.history
-    return commitCoverage(this.#evidence, this.#commits(), ({ id }) =>
+    const ofCommits = commitCoverage(this.#evidence, this.#commits(), ({ id }) =>
       this.#isExcused({ ...kafka.records[id], at: now })
         ? 'its transaction or the coordinator lost a partition'
         : undefined,
     )
+    if (kafka.shared.size === 0) return ofCommits
+    return [...ofCommits, tally('G9', 'share groups deliver each record', [...kafka.shared.values()], (each) => each)]
   }
 
   verdict(): Violation[] {

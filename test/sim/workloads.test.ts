@@ -26,7 +26,7 @@ const runs: [WorkloadKind[], Record<string, number>][] = [
   [['selectors'], { [messages]: 40 }],
   [['commits'], { [messages]: 40, 'whole commits survive': 40 }],
   [['kafka'], { [appends]: 50 }],
-  [['shares'], { [appends]: 50 }],
+  [['shares'], { [appends]: 50, 'share groups deliver each record': 50 }],
   [['mqtt'], { 'confirmed MQTT messages survive': 20 }],
   [['pulsar'], { [appends]: 40 }],
   [['sharing'], { [appends]: 40 }],

@@ -59,7 +59,14 @@ function start(site: Site): void {
   for (const plan of readers)
     background(new Reader(new Client(site, `${plan.isolation}-reader-${plan.peer}`, plan.peer), plan, isSettled).run())
   for (const plan of shares) {
-    const group: ShareGroup = { ...plan, name: plan.isolation, handled: new Set(), confirmedAt: new Map() }
+    const group: ShareGroup = {
+      ...plan,
+      name: plan.isolation,
+      handled: new Set(),
+      confirmedAt: new Map(),
+      nearlySpentAt: new Map(),
+      responseLostAt: 0,
+    }
     for (let at = 0; at < plan.members; at++)
       background(new ShareMember(new Client(site, `${group.name}-member-${at}`), group).run())
     const auditor = new Client(site, `${group.name}-auditor`)

@@ -88,6 +88,8 @@ export class KafkaHistory {
   readonly scans: Scan[] = []
   readonly commits: OffsetCommit[] = []
   readonly offsetReads: OffsetRead[] = []
+  /** The records that each share group has finished. The value is the reason why one is not judged. */
+  readonly shared = new Map<string, string | undefined>()
   /** The violations that a client noticed immediately. */
   readonly wrong: KafkaFinding[] = []
   /** For each client, when its last successful round began, and what the client last waited for. */

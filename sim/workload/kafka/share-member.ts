@@ -13,6 +13,10 @@ export interface ShareGroup extends KafkaSharePlan {
   readonly handled: Set<SentRecord>
   /** When the acceptance or rejection of a record was confirmed. */
   readonly confirmedAt: Map<SentRecord, number>
+  /** When a member received a record that then had one delivery left. */
+  readonly nearlySpentAt: Map<SentRecord, number>
+  /** When a connection last ended during a fetch. As in Kafka, the records of the lost response count as delivered. */
+  responseLostAt: number
 }
 
 const [accept, release, reject, renew] = [1, 2, 3, 4]
@@ -98,6 +102,7 @@ export class ShareMember {
     const askedAt = client.now
     const request = { ...this.#ids, ...limits, shareSessionEpoch: this.#sessionEpoch++, topics }
     const { code, response } = await client.call(['shareFetch', 2], request, own)
+    if (code === 'DISCONNECTED') this.#group.responseLostAt = client.now
     if (!client.isOk('shareFetch', code, sessionEnds)) return false
     let isOk = true
     for (const { topicId, partitions } of response?.responses ?? [])
@@ -125,6 +130,7 @@ export class ShareMember {
         history.place(partition, offset, record)
         if ((this.#group.confirmedAt.get(record) ?? never) < askedAt) report(' after its confirmed acknowledgement')
         if (deliveryCount > deliveriesMax) report(` for the ${deliveryCount}th time`)
+        if (deliveryCount === deliveriesMax - 1) this.#group.nearlySpentAt.set(record, this.#client.now)
         if (deliveryCount >= deliveriesMax) this.#group.handled.add(record)
         if (this.#group.isolation === 'committed') history.onVisible(record.transaction, what)
         if (!this.#held.includes(record)) this.#held.push(record)
@@ -188,7 +194,11 @@ export async function inspectShares(client: Client, group: ShareGroup): Promise<
       if (typeof record === 'string' || offset < partition.trimAsked || offset >= end) continue
       const { id, transaction } = record
       const isVisible = group.isolation === 'uncommitted' || transaction?.committedAt !== never
-      if (isVisible && !group.handled.has(record))
+      if (!isVisible) continue
+      const isHandled = group.handled.has(record)
+      const isExcused = !isHandled && (group.nearlySpentAt.get(record) ?? never) < group.responseLostAt
+      history.shared.set(`${group.name}/${id}`, isExcused ? 'the response with its last delivery was lost' : undefined)
+      if (!isHandled && !isExcused)
         history.report(`${group.name} has lost record ${id} at offset ${offset} of ${name}`, { partition, transaction })
     }
   }
