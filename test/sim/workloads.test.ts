@@ -56,4 +56,14 @@ for (const [workload, least] of runs)
     patient,
   )
 
+for (const [seed, name] of [
+  [147, 'a share record whose last delivery was in a lost response is not reported as lost'],
+  [192, 'a partition keeps its leader after a voter has returned as a new replica'],
+] as const)
+  test(
+    name,
+    async () => void (await passing(drawPlan(seed, { seconds: 20, workload: ['shares'], damage: 'any' }))),
+    patient,
+  )
+
 test.run()

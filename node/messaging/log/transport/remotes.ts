@@ -121,6 +121,9 @@ export class Remotes {
 
   /** Whether `replica` hears `other`, by its last heartbeat. Undefined if it has not said. */
   hears(replica: ReplicaId, other: ReplicaId): boolean | undefined {
+    // Heartbeats name peers. A peer that has lost its data is heard as a new replica, and its old replica is gone.
+    const current = this.replicaOf(peerOf(other))
+    if (current !== undefined && current !== other && this.isAlive(current)) return false
     return this.#hears(replica, peerOf(other))
   }
 
