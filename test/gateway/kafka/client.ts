@@ -23,6 +23,7 @@ export class KafkaClient {
   readonly #socket: Socket
   readonly #waiting = new Map<number, PromiseWithResolvers<Reader>>()
   #lastId = 0
+  #offered = new Map<number, number>()
 
   /** `address` is `HOST:PORT`. */
   static async connect(address: string): Promise<KafkaClient> {
@@ -49,11 +50,17 @@ export class KafkaClient {
     return this.#socket.destroyed
   }
 
+  /** From now on, `send` defaults to versions that the server offers. */
+  async negotiate(): Promise<void> {
+    const { apiKeys } = await this.send('apiVersions', {}, 0)
+    this.#offered = new Map(apiKeys.map(({ apiKey, maxVersion }) => [apiKey, maxVersion]))
+  }
+
   /** Resolves with the response. Rejects if the connection closes first. */
   async send<A extends ApiName>(
     api: A,
     request: SentRequest<A>,
-    version: number = apis[api].max,
+    version: number = Math.min(apis[api].max, this.#offered.get(apis[api].key) ?? apis[api].max),
   ): Promise<ReceivedResponse<A>> {
     if (this.isClosed) throw new Error('the connection was closed')
     const id = this.post(api, request, version)

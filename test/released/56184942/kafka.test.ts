@@ -34,6 +34,7 @@ async function upgrade(tools): Promise<void> {
     [new URL(old.events[0].serves.kafka).host, ...addresses].map((at) => connect(use, at)),
   )
   const [earlier, ...current] = clients
+  await earlier.negotiate()
 
   // Create topics until each release leads one.
   const led = new Map()
