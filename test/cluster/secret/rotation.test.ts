@@ -19,10 +19,15 @@ async function isRefused(peer: Peer): Promise<void> {
   assert.equal(await friendIdsOf(peer), [])
 }
 
-/** Starts a member with a data directory. `restart` starts it again with the same options, unless others are given. */
+/**
+ * Starts a member with a data directory. `restart` starts it again with the same options, unless others are given.
+ * The member first fetches the registry: a peer that stops before that remembers no other member.
+ */
 async function memberOf({ use, dir }: TestTools, options: PeerOptions) {
   const all = { mesh, data: dir(), ...options }
-  return { peer: await peerOf(use, all), restart: (more: PeerOptions = {}) => peerOf(use, { ...all, ...more }) }
+  const peer = await peerOf(use, all)
+  assert.ok(await peer.isCaughtUp(20_000), 'the member has caught up')
+  return { peer, restart: (more: PeerOptions = {}) => peerOf(use, { ...all, ...more }) }
 }
 
 test('a rotation keeps the connections of the kept peers, and locks out the old secret', async ({ use }) => {
