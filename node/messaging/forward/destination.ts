@@ -46,9 +46,9 @@ export function inOrder(clock: Clock, store: Store): Destination {
 export function preparing(prepare: (parcel: Parcel) => Parcel | Promise<Parcel> | undefined, store: Store): Store {
   return async (parcels) => {
     const [kept, places, refused] = [[] as Parcel[], [] as number[], [] as [number, string][]]
-    for (const [at, parcel] of parcels.entries()) {
+    for (let at = 0; at < parcels.length; at++) {
       try {
-        const prepared = prepare(parcel)
+        const prepared = prepare(parcels[at] as Parcel)
         if (prepared === undefined) continue
         kept.push(prepared instanceof Promise ? await prepared : prepared)
         places.push(at)

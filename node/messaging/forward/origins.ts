@@ -40,7 +40,7 @@ export class Origins {
   /** Returns a function that names the origin of each record up to `offset`. Pass -1 only to start the naming. */
   async upTo(topic: TopicName, offset: number): Promise<(offset: number) => string> {
     const { stretches } = await this.#logs.calls.ask(topic, originsCall, { offset }, limits.forwardPatienceMs)
-    return (at) => ((stretches.findLast(([from]) => from <= at) ?? stretches[0]) as Stretch)[1]
+    return (at) => ((stretches.findLast((stretch) => stretch[0] <= at) ?? stretches[0]) as Stretch)[1]
   }
 
   async #answer(replica: Replica, offset: number): Promise<{ stretches: Stretch[] } | undefined> {

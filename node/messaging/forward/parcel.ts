@@ -76,7 +76,8 @@ function isExact(given: unknown): boolean {
 export function encodeParcels(parcels: readonly Parcel[]): Buffer {
   const described = parcels.map(({ origin, position, value, headers, key, time, partition, exact }, at) => {
     const previous = parcels[at - 1]
-    const [o, h] = [origin === previous?.origin ? 0 : origin, headers === previous?.headers ? 0 : headers]
+    const o = origin === previous?.origin ? 0 : origin
+    const h = headers === previous?.headers ? 0 : headers
     return { o, p: position, n: value.length, h, k: key, t: time, r: partition, x: exact }
   })
   const [length, json] = [Buffer.alloc(4), Buffer.from(JSON.stringify(described))]
@@ -113,8 +114,8 @@ export function sizeOf({ value, key = '', headers, exact }: Content): number {
 /** Splits parcels into batches of at most `limits.forwardBatchBytes`. */
 export function* batchesOf(parcels: readonly Parcel[]): Generator<{ parcels: readonly Parcel[]; bytes: number }> {
   let [from, bytes] = [0, 0]
-  for (const [at, parcel] of parcels.entries()) {
-    const size = sizeOf(parcel)
+  for (let at = 0; at < parcels.length; at++) {
+    const size = sizeOf(parcels[at] as Parcel)
     if (at > from && bytes + size > limits.forwardBatchBytes) {
       yield { parcels: parcels.slice(from, at), bytes }
       ;[from, bytes] = [at, 0]

@@ -74,7 +74,8 @@ export class QueueIndex<Note> {
   }
 
   setExpiry(offset: number, expires: number): void {
-    const [page, at] = [this.#pageOf(offset), offset % pageSpan]
+    const page = this.#pageOf(offset)
+    const at = offset % pageSpan
     if (page === undefined) return
     page.expires ??= new Float64Array(pageSpan)
     page.expires[at] = Math.max(1, expires)
@@ -84,7 +85,8 @@ export class QueueIndex<Note> {
 
   /** Changes the standing of a message that is in the index. Undefined removes the message. */
   move(offset: number, standing: Standing | undefined, until = 0): void {
-    const [page, at] = [this.#pageOf(offset) as Page<Note>, offset % pageSpan]
+    const page = this.#pageOf(offset) as Page<Note>
+    const at = offset % pageSpan
     const lane = page.lanes?.[at]
     const wasNew = page.standings[at] === 0
     this.#count(page, at, -1)
@@ -179,7 +181,8 @@ export class QueueIndex<Note> {
   }
 
   offer({ ready, has }: Selection, offset: number): void {
-    const [page, at] = [this.#pageOf(offset), offset % pageSpan]
+    const page = this.#pageOf(offset)
+    const at = offset % pageSpan
     if (page !== undefined && has(offset))
       ready.add(this.#places.get(offset) ?? offset, page.priorities[at] as number, page.tenants?.[at])
   }
@@ -217,7 +220,8 @@ export class QueueIndex<Note> {
   }
 
   #count(page: Page<Note>, at: number, sign: 1 | -1): void {
-    const [standing, lane] = [page.standingAt(at), page.lanes?.[at]]
+    const standing = page.standingAt(at)
+    const lane = page.lanes?.[at]
     if (standing === undefined) return
     this.counts[standing] += sign
     this.bytes[standing] += sign * (page.bytes[at] as number)

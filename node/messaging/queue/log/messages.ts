@@ -22,8 +22,14 @@ export function openedOf({ name: topic, feed }: QueueRef, { records, at, offset,
   return { head: { feed, author, fields }, records, offset: offset - at }
 }
 
-export function* unpack(queue: QueueRef, { runs: sent, data }: Messages): Generator<[Opened, number, MessageRun]> {
-  if (data?.[0] === undefined) return
+/** Returns the results of calling `visit` for each message. */
+export function unpack<T>(
+  queue: QueueRef,
+  { runs: sent, data }: Messages,
+  visit: (batch: Opened, at: number, run: MessageRun) => T,
+): T[] {
+  const results: T[] = []
+  if (data?.[0] === undefined) return results
   const runs = sent.map(decodeRun)
   const count = runs.reduce((sum, run) => sum + run.count, 0)
   const records = openRecords(data[0], count)
@@ -31,6 +37,7 @@ export function* unpack(queue: QueueRef, { runs: sent, data }: Messages): Genera
   for (const run of runs) {
     const { offset: first, count: length, time, author } = run
     for (let offset = first; offset < first + length; offset++, at++)
-      yield [openedOf(queue, { records, at, offset, time, author }), at, run]
+      results.push(visit(openedOf(queue, { records, at, offset, time, author }), at, run))
   }
+  return results
 }

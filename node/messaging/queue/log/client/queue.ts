@@ -202,7 +202,7 @@ export class LogQueue implements LogBackend {
       mayHaveMoved && own.feed === this.log.feed
         ? await this.ask(calls.messageCall, { offset: own.index })
         : { runs: [] }
-    for (const [{ records }, at] of unpack(this.log, read)) {
+    for (const { records, at } of unpack(this.log, read, ({ records }, at) => ({ records, at }))) {
       const original = originalOf(records, at)
       if (original !== undefined) return { feed: original.feed, index: original.index, headers: records.headers(at) }
     }
@@ -306,7 +306,7 @@ export class LogQueue implements LogBackend {
     for (let from = start, end = Number.POSITIVE_INFINITY; from < end; ) {
       const page = await this.ask(calls.browseCall, { from, max })
       end = page.runs.length === 0 ? from : Math.min(end, page.end)
-      for (const [opened, at] of unpack(this.log, page)) {
+      for (const { opened, at } of unpack(this.log, page, (opened, at) => ({ opened, at }))) {
         from = opened.offset + at + 1
         const message = new DeliveredMessage<T>(asOriginal({ ...opened, codec, ack }, at), at)
         if (from <= end) yield [message, opened.records.value(at).length]

@@ -90,7 +90,7 @@ export class Take {
   #open(taken: Taken): Lent[] {
     const { log } = this.#queue
     const [{ feed }, until] = [log, taken.asOf + taken.visibilityMs]
-    return Array.from(unpack(log, taken), ([batch, at, { attempt, token: term, firstAt, isOvertaken }]) => {
+    return unpack(log, taken, (batch, at, { attempt, token: term, firstAt, isOvertaken }) => {
       const index = batch.offset + at
       return {
         batch,

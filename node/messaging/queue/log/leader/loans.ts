@@ -65,7 +65,9 @@ export class Loans {
     const isFree = this.#state.index.standingOf(offset) === 'ready' && before.state !== 'lent'
     if (!partition.invariants.check(isFree, 'loan: only a ready message without a holder is lent')) return undefined
     if (before.attempt >= receivesMaxOf(settings)) return void this.giveUp(offset, 'max-receives')
-    const [attempt, firstAt, until] = [before.attempt + 1, before.firstAt || now, now + settings.visibilityMs]
+    const attempt = before.attempt + 1
+    const firstAt = before.firstAt || now
+    const until = now + settings.visibilityMs
     const token = Math.max(partition.registers.version, before.token) + 1
     const isOvertaken = (this.#isUnused(offset) && offset + 1 < this.#seenEnd) || undefined
     const note = this.#shared({ state: 'lent', attempt, token, firstAt, until, holder, number, isOvertaken }, like)
@@ -83,7 +85,8 @@ export class Loans {
   /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */
   settle({ verb, token, ms, evenIfReturned }: Act, offset: number): Lost | undefined {
     const { index, purgedEnd } = this.#state
-    const [standing, note] = [index.standingOf(offset), index.noteOf(offset)]
+    const standing = index.standingOf(offset)
+    const note = index.noteOf(offset)
     // A consumer cannot know about a purge, so it may settle a purged message.
     if (standing === undefined) return verb === 'finish' || offset < purgedEnd ? undefined : 'settled'
     if (verb === 'finish') return void this.#state.finish(offset)

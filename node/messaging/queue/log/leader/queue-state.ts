@@ -106,7 +106,8 @@ export class QueueState implements Attachment {
 
   /** Gives a message its note without storing the note. */
   restore(offset: number, note: Note | undefined): void {
-    const [before, after] = [this.index.noteOf(offset)?.holder, note?.holder]
+    const before = this.index.noteOf(offset)?.holder
+    const after = note?.holder
     this.index.setNote(offset, note)
     if (before === after) return
     const held = before && this.held.get(before)

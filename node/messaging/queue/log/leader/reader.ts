@@ -53,7 +53,9 @@ export class Reader {
     const [body, offsets, runs] = [new BodyBuilder(), new Set<number>(), [] as MessageRun[]]
     let [bytes, lastNote]: [number, Note | undefined] = [0, undefined]
     await this.each(wanted, this.#leader.committedEnd, (offset, { records, head }, at) => {
-      const [record, note, last] = [records.encoded(at), noteOf?.(offset), runs.at(-1)]
+      const record = records.encoded(at)
+      const note = noteOf?.(offset)
+      const last = runs.at(-1)
       if (noteOf !== undefined && note?.state !== 'lent') return undefined
       bytes += record.length
       if (last !== undefined && bytes > 2 * limits.queueResponseBytes) return 'stop'
@@ -72,7 +74,8 @@ export class Reader {
 
   #visit(part: LogPart, at: number, visit: Visit): ReturnType<Visit> {
     // A queue's log has no blocks, so each part is a body of records.
-    const [records, offset] = [part.records as RecordBatch, part.offsetOf(at)]
+    const records = part.records as RecordBatch
+    const offset = part.offsetOf(at)
     const time = part.timeOf(at) - records.timeDelta(at)
     return visit(offset, openedOf(this.#leader.queue, { records, at, offset, time, author: part.author }), at)
   }
