@@ -51,6 +51,7 @@ export const sections: readonly Section[] = [
   { name: 'sqs', heading: 'SQS clients', pairs: beside('grapevine-sqs', 'elasticmq') },
   { name: 'kafka', heading: 'Kafka clients', pairs: beside('grapevine', 'kafka', 'kafka-synced'), isClose: true },
   { name: 'kafka-3', heading: 'Kafka clients, three servers', pairs: beside('grapevine', 'kafka') },
+  { name: 'share', heading: 'Kafka share groups', pairs: beside('grapevine', 'kafka'), rounds: 3 },
   { name: 'jms', heading: 'JMS clients', pairs: beside('grapevine', 'activemq'), isClose: true },
   { name: 'mqtt', heading: 'MQTT clients', pairs: beside('grapevine', 'mosquitto'), isClose: true },
   { name: 'pulsar', heading: 'Pulsar clients', pairs: beside('grapevine', 'pulsar'), isClose: true },
