@@ -76,7 +76,8 @@ public class Share {
       while (isConsuming) {
         var done = new ArrayList<ConsumerRecord<String, String>>();
         var records = consumer.poll(Duration.ofMillis(200));
-        // The client of Kafka 4.3 can wait for a renewal for ever if the same commitSync() also goes to another broker.
+        // If commitSync() goes to several brokers, the client of Kafka 4.3 looks for renewals only if the last broker
+        // to answer had one. Otherwise it waits for ever, on Kafka too.
         boolean mayRenew = records.partitions().size() == 1;
         for (var record : records) {
           if (confirmed.contains(record.value())) returned.add(record.value());
