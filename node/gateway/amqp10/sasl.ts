@@ -20,7 +20,9 @@ export class Sasl {
 
   offer(): void {
     const mechanisms = ['PLAIN']
-    if (this.#client.ends.certifiedName !== undefined) mechanisms.push('EXTERNAL')
+    const { certifiedName: name } = this.#client.ends
+    // Clients prefer `EXTERNAL` to the password that they were given, so it is offered only if it can succeed.
+    if (name !== undefined && (this.#logins.isOpen || this.#logins.loginOf(name))) mechanisms.push('EXTERNAL')
     if (this.#logins.isOpen) mechanisms.push('ANONYMOUS')
     this.#writer.frame(0, 'sasl-mechanisms', { mechanisms })
   }

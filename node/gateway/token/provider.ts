@@ -33,10 +33,11 @@ export class Provider {
     if (!this.isNamedIn(token)) return 'the token has another issuer'
     const claims = await claimsOr(() => this.#verify(token))
     if (typeof claims === 'string') return claims
-    const { sub: subject = claims.client_id, exp = 0 } = claims
+    // RabbitMQ too accepts a token that names nobody. Such tokens share one user.
+    const { sub: subject = claims.client_id ?? '', exp = 0 } = claims
     const charsMax = limits.userNameCharsMax - tokenUserPrefix.length
-    if (typeof subject !== 'string' || !/^\P{C}+$/u.test(subject) || subject.length > charsMax)
-      return `the token needs a claim \`sub\` of at most ${charsMax} printable characters`
+    if (typeof subject !== 'string' || !/^\P{C}*$/u.test(subject) || subject.length > charsMax)
+      return `the claim \`sub\` must have at most ${charsMax} printable characters`
     const user = new TokenUser({ subject, expiresAt: exp * 1_000, scopes: this.#scopesIn(claims), claims }, this.#clock)
     return user.isRemoved ? 'the token has expired' : user
   }

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { connect as connectTls } from 'node:tls'
 import { type Message, default as rhea } from 'rhea'
 import * as assert from 'uvu/assert'
 import { serveAmqp } from '../../../node/amqp.ts'
@@ -177,6 +178,32 @@ test('users log in by password or certificate, and their permissions and namespa
     assert.is(await until(() => conditionOf(link), 10_000, 'the error'), 'amqp:unauthorized-access')
   }
   assert.is((await peer.namespace('shop').queue('jobs', { codec: 'text' }).browse()).length, 3)
+})
+
+test('a client whose certificate names no user is asked only for its password', async ({ use }) => {
+  const { old: ours, renewed: theirs } = certificates
+  const peer = await peerOf(use)
+  await peer.users.add('ann', { password: 'wonderland' })
+  const server = use(await serveAmqp({ peer, listen: '127.0.0.1:0', tls: { ...ours, ca: theirs.cert } }))
+  const offer = async () => {
+    const [ca, cert, key] = [ours.cert, theirs.cert, theirs.key].map((file) => readFileSync(file))
+    const socket = connectTls({
+      port: Number(server.address.split(':')[1]),
+      host: '127.0.0.1',
+      servername: 'localhost',
+      ca,
+      cert,
+      key,
+    })
+    use(() => socket.destroy())
+    let received = ''
+    socket.on('data', (data) => (received += data)).write('AMQP\x03\x01\x00\x00')
+    await until(() => received.includes('PLAIN'), 10_000, 'the mechanisms')
+    return received
+  }
+  assert.not.match(await offer(), 'EXTERNAL')
+  await peer.users.add('new.grapevine.test', { password: 'unused' })
+  assert.match(await offer(), 'EXTERNAL')
 })
 
 test(

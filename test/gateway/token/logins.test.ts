@@ -232,6 +232,17 @@ test(
   slow,
 )
 
+test('a token without a subject has its scopes, but not those that name the subject', async ({ use }) => {
+  const provider = await providerOf(use)
+  const mqtt = await addressOf(use, await peerOf(use), 'mqtt', { oidc: provider.oidc })
+  const password = await provider.sign({ sub: undefined, ...scopesOf('write:*/*/all.*', 'write:*/*/{sub}.*') })
+  const device = await connectAsync(`mqtt://${mqtt}`, { username: 'app', password, protocolVersion: 5 })
+  use(() => device.endAsync())
+  await device.publishAsync('all/heat', '21', { qos: 1 })
+  for (const topic of ['app/heat', '/heat'])
+    assert.match(await device.publishAsync(topic, '21', { qos: 1 }).catch(String), 'Not authorized')
+})
+
 test('limits on routing keys also hold for subjects in the HTTP API and in the default dialect', async ({ use }) => {
   const [provider, peer] = [await providerOf(use), await peerOf(use)]
   const { oidc } = provider
