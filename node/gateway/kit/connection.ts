@@ -91,6 +91,7 @@ export class ClientConnection implements OpenConnection {
   readonly #nextInput = new Wakeup()
   #timer: Timer
   #hangUp: Timer | undefined
+  #expiry: Timer | undefined
   #lastActivityAt: number
   #lastBeatAt = 0
   #receivedBytes = 0
@@ -266,7 +267,12 @@ export class ClientConnection implements OpenConnection {
   /** Closes the connection if its token has expired, or its user was deleted or has lost one of its namespaces. */
   checkLogin(): void {
     if (this.#login === undefined || this.#isEnding) return
-    const { user } = this.#login
+    const { user, token } = this.#login
+    // The next call of `renew` may come after the token's end.
+    const leftMs = token === undefined ? 0 : token.expiresAt - this.clock.now()
+    this.#expiry?.cancel()
+    if (leftMs > 0 && leftMs < 2 * limits.clientRenewMs)
+      this.#expiry = this.clock.after(leftMs, () => this.checkLogin())
     if (!this.#login.isValid()) this.force(`user '${user.name}' is deleted`)
     else if (this.isExpired && !this.conversation.onExpired?.()) this.force('the token has expired')
     else if (![...this.namespaces].every((namespace) => user.mayEnter(namespace)))
@@ -424,6 +430,7 @@ export class ClientConnection implements OpenConnection {
     this.#isEnding = true
     this.#timer.cancel()
     this.#hangUp?.cancel()
+    this.#expiry?.cancel()
     this.#parts.broker.connections.open.delete(this)
     this.#parts.unnamed.delete(this)
     this.#blocking?.resolve()

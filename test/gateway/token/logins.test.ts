@@ -232,6 +232,16 @@ test(
   slow,
 )
 
+test('a connection closes when its token expires, not at the next periodic check', async ({ use }) => {
+  changeLimits(use, { clientRenewMs: 600_000 })
+  const provider = await providerOf(use)
+  const mqtt = await addressOf(use, await peerOf(use), 'mqtt', { oidc: provider.oidc })
+  const password = await provider.sign(inSeconds(3))
+  const device = await connectAsync(`mqtt://${mqtt}`, { username: 'app', password, reconnectPeriod: 0 })
+  use(() => device.endAsync(true))
+  await until(() => !device.connected, 10_000, 'the end of the connection')
+})
+
 test('a token without a subject has its scopes, but not those that name the subject', async ({ use }) => {
   const provider = await providerOf(use)
   const mqtt = await addressOf(use, await peerOf(use), 'mqtt', { oidc: provider.oidc })
