@@ -134,17 +134,23 @@ export const groupHandlers: Handlers<
       },
       { ...ofCoordinator, INCONSISTENT_GROUP_PROTOCOL: 'GROUP_ID_NOT_FOUND' },
     )
-    if (isFailure(answer)) return answer
-    const topicPartitions =
-      answer.partitions &&
-      byTopic(answer.partitions).map(({ log, partitions }) => ({ topicId: uuidOf(log), partitions }))
-    return {
-      memberId,
-      memberEpoch: answer.generation,
-      heartbeatIntervalMs: answer.intervalMs,
-      assignment: topicPartitions && { topicPartitions },
-    }
+    return isFailure(answer) ? answer : heartbeatOf(memberId, answer)
   },
+}
+
+/** The response to the heartbeat of a consumer group's or a share group's member. */
+export function heartbeatOf(
+  memberId: string,
+  answer: { generation: number; intervalMs: number; partitions: readonly string[] | null },
+) {
+  const topicPartitions =
+    answer.partitions && byTopic(answer.partitions).map(({ log, partitions }) => ({ topicId: uuidOf(log), partitions }))
+  return {
+    memberId,
+    memberEpoch: answer.generation,
+    heartbeatIntervalMs: answer.intervalMs,
+    assignment: topicPartitions && { topicPartitions },
+  }
 }
 
 export function infoOf({ session, clientId }: Call, id: string, instance: string | null) {

@@ -1,8 +1,7 @@
 /** The requests with which members join, keep and leave share groups, and the request that describes the members. */
 import { attempt, fail, isFailure, ofCoordinator } from '../errors.ts'
 import { operationsOn } from '../group-admin.ts'
-import { infoOf } from '../groups.ts'
-import { byTopic } from '../member-data.ts'
+import { heartbeatOf, infoOf } from '../groups.ts'
 import { each, type Handlers, uuidOf } from '../session.ts'
 import { groupConfigOf } from '../shared-configs.ts'
 import { requireShareGroup } from './settings.ts'
@@ -28,16 +27,7 @@ export const shareGroupHandlers: Handlers<'shareGroupHeartbeat' | 'shareGroupDes
         intervalMs: groupConfigOf(session, groupId, 'share.heartbeat.interval.ms'),
       })
     }, replacements)
-    if (isFailure(answer)) return answer
-    const topicPartitions =
-      answer.partitions &&
-      byTopic(answer.partitions).map(({ log, partitions }) => ({ topicId: uuidOf(log), partitions }))
-    return {
-      memberId,
-      memberEpoch: answer.generation,
-      heartbeatIntervalMs: answer.intervalMs,
-      assignment: topicPartitions && { topicPartitions },
-    }
+    return isFailure(answer) ? answer : heartbeatOf(memberId, answer)
   },
 
   shareGroupDescribe: async ({ groupIds, includeAuthorizedOperations }, { session }) => ({
