@@ -17,9 +17,9 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   },
   {
     name: 'lend-while-consumers-are-absent',
-    file: 'node/messaging/log-sharing/lender.ts',
-    find: 'this.roster.isComplete && this.#seating.hasRoom',
-    replace: 'this.#seating.hasRoom',
+    file: 'node/messaging/log-sharing/roster.ts',
+    find: 'return this.#absent.size === 0',
+    replace: 'return true',
     why: 'a new leader lends records that other consumers still have',
   },
   {

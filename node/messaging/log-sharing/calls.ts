@@ -53,6 +53,8 @@ export interface Pace {
   readonly groupUnackedMax: number
   /** Whether the group also gets the records of open and aborted transactions. An earlier release ignores this. */
   readonly readsUncommitted?: boolean | undefined
+  /** Whether new records may pass those that an absent consumer may have. An earlier release ignores this. */
+  readonly mayOvertake?: boolean | undefined
 }
 
 export type Properties = Readonly<Record<string, string>>

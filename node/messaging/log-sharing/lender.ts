@@ -41,6 +41,8 @@ export class Lender {
   readonly #counts = { lent: 0, lentBytes: 0, returned: 0 }
   readonly #unwatch: () => void
   readonly #rate: DispatchRate
+  /** No earlier leader has lent the records from `offset` on. `time` is when the wait for its consumers began. */
+  readonly #takeover: { readonly offset: number; readonly time: number }
   #mode: SharingMode
   #seating = new Seating([])
   /** Undefined while the group has no consumers, so that an idle group keeps no records in memory. */
@@ -65,6 +67,7 @@ export class Lender {
     this.#group = group
     this.#rate = new DispatchRate(partition)
     this.#invariants = new Invariants(logs.clock.tasks, `group ${group} on ${partition.topic}`)
+    this.#takeover = { offset: partition.committedEnd, time: logs.steady.now() }
     this.#mode = mode
     this.store = store
     this.roster = new Roster(isNew ? [] : members, logs.steady.now())
@@ -84,7 +87,8 @@ export class Lender {
     if (before !== undefined && before.session >= session) return before
     if (!roster.has(consumer)) {
       if (generation !== undefined) refuse('expired')
-      if (!roster.isComplete) return undefined
+      const needNotWait = request.pace?.mayOvertake && roster.ids.length < limits.logGroupMembersMax
+      if (!roster.isComplete && !needNotWait) return undefined
       checkTerms(
         terms,
         roster.seats.map((seat) => seat.terms),
@@ -242,7 +246,20 @@ export class Lender {
   }
 
   #isWanted(): boolean {
-    return this.roster.isComplete && this.#seating.hasRoom && this.#room > 0 && this.#rate.hasRoom
+    return (
+      (this.roster.isComplete || this.#mayOvertake()) && this.#seating.hasRoom && this.#room > 0 && this.#rate.hasRoom
+    )
+  }
+
+  /** The short wait keeps the order of the records through a change of leader in which nobody has failed. */
+  #mayOvertake(): boolean {
+    const hasWaited = this.#logs.steady.now() - this.#takeover.time >= limits.logReturnMs
+    return hasWaited && this.roster.seats.every(({ pace }) => pace.mayOvertake)
+  }
+
+  /** No absent consumer has the records from this offset on. */
+  get #freeFrom(): number {
+    return this.roster.isComplete ? 0 : this.#takeover.offset
   }
 
   /** Returns false if the unit must go on waiting. */
@@ -258,7 +275,7 @@ export class Lender {
     if (seat === 'none') this.store.finish(open)
     if (seat === 'none' || open.length === 0) return true
     const { first, end } = unit
-    if (!this.#checkLoan(seat, end)) return false
+    if (!this.#checkLoan(seat, first, end)) return false
     const tries = progress.triesIn(open)
     const loan: LoanHeader = {
       first,
@@ -276,9 +293,9 @@ export class Lender {
     return true
   }
 
-  #checkLoan({ credit, isBlocked }: Seat, end: number): boolean {
+  #checkLoan({ credit, isBlocked }: Seat, first: number, end: number): boolean {
     return (
-      this.#invariants.check(this.roster.isComplete, 'loan: all consumers have reported their records') &&
+      this.#invariants.check(first >= this.#freeFrom, 'loan: no absent consumer can have the record') &&
       this.#invariants.check(end <= this.#partition.committedEnd, 'loan: a lent record is committed') &&
       this.#invariants.check(credit > 0 && !isBlocked, 'loan: the consumer has credit and room')
     )
@@ -349,6 +366,7 @@ export class Lender {
       takesBatches: () => this.roster.seats.some(({ terms }) => terms.takesBatches),
       readsUncommitted: () => this.#readsUncommitted,
       isWanted: () => this.#isWanted(),
+      from: () => this.#freeFrom,
       onRead: () => this.#lend(),
     })
     supply.exclude(store.shared.pending.flatMap(({ ranges }) => ranges))

@@ -24,6 +24,8 @@ export interface SupplyOptions {
   readsUncommitted(): boolean
   /** Whether a consumer could take more records. */
   isWanted(): boolean
+  /** Records before this offset must not be read yet. The offset never rises. */
+  from(): number
   onRead(): void
 }
 
@@ -118,7 +120,7 @@ export class Supply {
       // The records are damaged on this replica, or retention has just removed them.
       if (read === undefined && offset >= partition.start) partition.handOver()
       if (read === undefined || this.#isClosed) break
-      if (this.#unread.first !== offset) continue
+      if (this.#firstUnread !== offset) continue
       this.#add(read)
       onRead()
       await this.#options.clock.breathe()
@@ -126,12 +128,17 @@ export class Supply {
     this.#isReading = false
   }
 
+  get #firstUnread(): number {
+    const from = this.#options.from()
+    return (from === 0 ? this.#unread.first : this.#unread.ranges(from)[0]?.[0]) as number
+  }
+
   #nextToRead(): number | undefined {
     const { partition, store, isWanted, readsUncommitted } = this.#options
     const isFull = this.#waiting.length >= limits.logLookAheadMax || this.#bytes >= limits.logGroupWindowBytesMax
     if (this.#isClosed || isFull || !isWanted()) return undefined
     if (this.#delays.rangeCount >= limits.logDelayedMax) this.#dropSkipped()
-    for (let offset = this.#unread.first as number; ; offset = this.#unread.first as number) {
+    for (let offset = this.#firstUnread; ; offset = this.#firstUnread) {
       const open = store.progress.firstOpenFrom(offset)
       const hasRoom = offset < this.#readTo || this.#delays.rangeCount < limits.logDelayedMax
       if (open === offset) return offset < readableEnd(partition, readsUncommitted()) && hasRoom ? offset : undefined
@@ -148,7 +155,7 @@ export class Supply {
     this.#readTo = Math.max(this.#readTo, next)
     for (const unit of units) {
       // Later units must not overtake such a record.
-      if ((this.#unread.first as number) < unit.first) return
+      if (this.#firstUnread < unit.first) return
       const open = this.#unread.ranges(unit.first, unit.end).flatMap((range) => store.progress.openIn(range))
       this.#unread.remove(unit.first, unit.end)
       // A unit that is due must not overtake units that wait for the tick: clients drop chunks that are out of order.

@@ -10,6 +10,8 @@ export interface Room {
   bytes: number
   /** Whether the limit of records also holds within a batch. */
   readonly isExact: boolean
+  /** Set once the response has records. */
+  isUsed?: boolean
 }
 
 export interface Taken {
@@ -31,18 +33,26 @@ export class Inbox {
     }
   }
 
-  /** Takes the records with the lowest offsets. The last batch may exceed the room, so that a member advances. */
-  take(room: Room): Taken {
+  /**
+   * Takes the records with the lowest offsets. The last batch may exceed the room, so that a member advances. Records
+   * that have failed often get a response of their own.
+   */
+  take(room: Room, deliveriesMax: number): Taken {
     const loans = this.#loans.sort((a, b) => a.first - b.first || firstOpenIn(a) - firstOpenIn(b))
     const [offsets, surplus] = [new OffsetSet(), [] as OffsetRange[]]
     let count = 0
     for (; count < loans.length && room.records > 0 && room.bytes > 0; count++) {
       const loan = loans[count] as Loan
+      const portion = portionOf(loan, deliveriesMax)
+      if (portion !== undefined && room.isUsed) break
+      if (portion !== undefined) room.records = Math.min(room.records, portion)
       for (const [from, to] of openIn(loan)) {
-        const end = room.isExact ? Math.min(to, from + room.records) : to
+        const end = room.isExact || portion !== undefined ? Math.min(to, from + room.records) : to
         room.records -= offsets.add(from, end)
         if (end < to) surplus.push([end, to])
       }
+      if (portion !== undefined) room.records = 0
+      room.isUsed = true
       room.bytes -= bytesOf(loan)
       this.#count(loan, -1)
     }
@@ -59,6 +69,18 @@ export class Inbox {
     this.records += sign * sizeOf(openIn(loan))
     this.bytes += sign * bytesOf(loan)
   }
+}
+
+/**
+ * Returns how many of the loan's records may be delivered together, or undefined for any number. As in Kafka, the number
+ * halves from half of the delivery limit on, and the last delivery is alone. Otherwise, one record that makes its
+ * consumer fail would use up the deliveries of its whole batch.
+ */
+function portionOf({ tries = [], first, end }: Loan, deliveriesMax: number): number | undefined {
+  const failures = tries.reduce((most, [, count]) => Math.max(most, count), 0)
+  const halvings = failures + 1 - Math.max(2, Math.ceil(deliveriesMax / 2))
+  if (halvings <= 0) return undefined
+  return failures + 1 >= deliveriesMax ? 1 : Math.max(1, (end - first) >> halvings)
 }
 
 function firstOpenIn(loan: Loan): number {

@@ -56,6 +56,7 @@ export class SharePartition {
           unackedMax: this.#isPaused ? 0 : terms.unackedMax,
           groupUnackedMax: member.settings.locksMax,
           readsUncommitted: member.settings.readsUncommitted,
+          mayOvertake: true,
         }),
         onLent: (loans) => this.#onLent(loans),
         onEnded: (error) => this.#end(error),
@@ -90,7 +91,7 @@ export class SharePartition {
   }
 
   acquire(room: Room, now: number): Taken {
-    const taken = this.#changing(() => this.#inbox.take(room))
+    const taken = this.#changing(() => this.#inbox.take(room, this.#member.settings.deliveriesMax))
     this.#locks.add(taken.acquired, now + this.#member.settings.lockMs)
     this.#giveBack(taken.surplus)
     return taken

@@ -6,7 +6,7 @@ import { partitionOf, type Session, topicOf } from '../session.ts'
 import type { Room, Taken } from './inbox.ts'
 import type { Ack } from './locks.ts'
 import { failUnlocked, type Member, SharePartition } from './partition.ts'
-import { type ShareSettings, shareSettingsOf } from './settings.ts'
+import { requireShareGroup, type ShareSettings, shareSettingsOf } from './settings.ts'
 
 export interface Place {
   readonly topicId: string
@@ -146,15 +146,18 @@ export class ShareSession implements Member {
     try {
       if (consumer.ended !== undefined) throw consumer.ended.error
       if (!consumer.hasRecords || room.records <= 0 || room.bytes <= 0) return []
-      // The right may have been revoked while the request waited.
+      // The rights may have been revoked while the request waited.
+      requireShareGroup(this.session, this.group)
       this.#partitionAt(place)
     } catch (error) {
       clock.tasks.run('leave a share group', this.#leave(entry))
       return [{ ...place, ...failureOf(error, ofShares) }]
     }
+    const taken = consumer.acquire(room, clock.now())
+    if (taken.acquired.length === 0) return []
     this.#entries.delete(keyOf(place))
     this.#entries.set(keyOf(place), entry)
-    return [{ ...place, ...consumer.acquire(room, clock.now()) }]
+    return [{ ...place, ...taken }]
   }
 
   #partitionAt({ topicId, partitionIndex }: Place): BrokerPartition {
