@@ -23,7 +23,7 @@ export type FoundGroup =
 
 /** Whether a group on a log belongs to Kafka clients. Only those clients can join it. */
 export function isKafkaGroup(name: string): boolean {
-  return name.startsWith('kafka:')
+  return /^(kafka|share):/.test(name)
 }
 
 /**

@@ -63,6 +63,9 @@ test(
     await printed('group seek orders kafka:my.group latest')
     assert.match(await printed('group show orders kafka:my.group'), /^lag +0$/m)
     await printed('group delete orders kafka:my.group')
+    await printed('group create orders share:workers --from earliest')
+    assert.match(await printed('group show orders share:workers'), /^lag +2$/m)
+    await printed('group delete orders share:workers')
     assert.is(await printed('group list --json'), '[]\n')
   },
   { deadlineMs: 120_000 },

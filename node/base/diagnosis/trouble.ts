@@ -46,7 +46,7 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
       return risk(
         'provider-failed',
         `The keys of the identity provider ${trouble.issuer} cannot be fetched: ${trouble.reason}.`,
-        'Tokens that are signed with a known key still work. Check the provider, and the option --oidc-issuer.',
+        'Only tokens with a key that was fetched earlier work. Check the provider and the option --oidc-issuer. For a private certificate authority, set NODE_EXTRA_CA_CERTS.',
       )
     case 'option-unmet':
       return risk(

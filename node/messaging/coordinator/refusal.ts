@@ -33,11 +33,19 @@ export type CoordinatorRefusal =
   /** The request is meant for another transaction of the same producer. */
   | 'other-transaction'
 
+/** For the refusals that clients show to their users. */
+const sentences: Partial<Record<CoordinatorRefusal, string>> = {
+  'no-group': 'the group does not exist, or is of another type',
+  'other-protocol': 'the group is of another type, or its members use other protocols',
+  'not-empty': 'the group has members',
+  full: 'the group or the coordinator has reached a limit',
+}
+
 export class CoordinatorRefused extends Error {
   readonly refusal: CoordinatorRefusal
 
   constructor(refusal: CoordinatorRefusal) {
-    super(`the coordinator refused the request: ${refusal}`)
+    super(sentences[refusal] ?? `the coordinator refused the request: ${refusal}`)
     this.refusal = refusal
   }
 }

@@ -66,13 +66,39 @@ export class CoordinatedGroups {
     if (answer.inUse.includes(id)) throw inUse(name)
   }
 
+  /** Calls `move`, which sets a share group's position in this log. The group must have no members. */
+  async seekShared(name: string, move: () => Promise<void>): Promise<void> {
+    const request = { group: this.#nameOf(name), logs: [this.#entry.id] }
+    await this.#logs.coordination.ask('addShared', request).catch((error) => {
+      if (!(error instanceof CoordinatorRefused)) throw error
+      if (error.refusal === 'not-empty') throw inUse(name)
+      throw new GrapevineError('InvalidOption', `cannot create group ${name}: ${error.message}`, { option: 'group' })
+    })
+    await move()
+  }
+
+  /** Calls `remove`, which deletes a share group's position in this log. The group ends with its last position. */
+  async deleteShared(name: string, remove: () => Promise<void> | undefined): Promise<void> {
+    const [{ coordination }, { id }, group] = [this.#logs, this.#entry, this.#nameOf(name)]
+    const unlessMissing = (error: unknown) => {
+      if (!(error instanceof CoordinatorRefused)) throw error
+      if (error.refusal !== 'no-group') throw inUse(name)
+    }
+    const known = coordination.exists && (await coordination.ask('describeShare', { group }).catch(unlessMissing))
+    if (known && known.members.length > 0) throw inUse(name)
+    await remove()
+    if (!known) return
+    const isDeleted = known.logs.every((log) => log === id)
+    await coordination.ask('forgetShared', { group, logs: [id], isDeleted }).catch(unlessMissing)
+  }
+
   async #all(timeoutMs: number): Promise<readonly GroupOnLog[]> {
     const { coordination } = this.#logs
     return coordination.exists ? (await coordination.ask('groupsOn', { log: this.#entry.id }, timeoutMs)).groups : []
   }
 
   #nameOf(name: string): string {
-    return coordinatedNameOf(namespaceOf(this.#entry.name), name.slice(coordinatedPrefix.length))
+    return coordinatedNameOf(namespaceOf(this.#entry.name), name.slice(name.indexOf(':') + 1))
   }
 }
 

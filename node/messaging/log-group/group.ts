@@ -23,7 +23,7 @@ import { logTopicOf } from '../../base/wire/topic.ts'
 import { moveToDeadLetters } from '../group/delivery/dead-letter.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
 import type { Replica } from '../log/contract.ts'
-import { decodeMembers, memberPrefix, peerOfMember } from '../log-progress/members.ts'
+import { decodeMembers, memberPrefix, peerOfMember, sharePrefix } from '../log-progress/members.ts'
 import { Progress, progressPrefix, type Start } from '../log-progress/progress.ts'
 import {
   decodeRedriveList,
@@ -195,8 +195,11 @@ export class PublicLogGroup<T> implements LogGroup<T> {
       throw invalidOption('partition', `is ${partition}: the log has partitions 0 to ${topics.length - 1}`)
     const moved = partition === undefined ? [...topics.keys()] : [partition]
     const shared = this.#isCoordinated ? undefined : await SharedGroup.find(this.#parts.logs, entry, this.name)
-    if (shared !== undefined || this.#settings.mode !== 'partitions')
-      await (shared ?? new SharedGroup(this.#parts.logs, entry, this.name)).seek(moved, positionOf(position))
+    const moveShared = () =>
+      (shared ?? new SharedGroup(this.#parts.logs, entry, this.name)).seek(moved, positionOf(position))
+    if (this.name.startsWith(sharePrefix))
+      await new CoordinatedGroups(this.#parts.logs, entry).seekShared(this.name, moveShared)
+    else if (shared !== undefined || this.#settings.mode !== 'partitions') await moveShared()
     else if (this.#isCoordinated) {
       const offsetOf = async (number: number) =>
         [number, await this.#offsetAt(topics[number] as TopicName, position)] as const
@@ -258,6 +261,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     const entry = await this.#parts.find()
     if (this.#isCoordinated) return new CoordinatedGroups(this.#parts.logs, entry).delete(this.name)
     const shared = await SharedGroup.find(this.#parts.logs, entry, this.name)
+    if (this.name.startsWith(sharePrefix))
+      return new CoordinatedGroups(this.#parts.logs, entry).deleteShared(this.name, () => shared?.delete())
     if (shared !== undefined) return shared.delete()
     const topics = topicsOf(entry)
     const registers = [this.#register, `${redrivenPrefix}${this.name}`]

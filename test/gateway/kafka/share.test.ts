@@ -1,5 +1,7 @@
 /** Kafka's share groups: locks, outcomes, configs, permissions, limits and administration. */
 import * as assert from 'uvu/assert'
+import { anybody } from '../../../node/broker/permissions.ts'
+import { brokerOf } from '../../../node/gateway/contract.ts'
 import { operations } from '../../../node/gateway/kafka/session.ts'
 import { peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
@@ -11,8 +13,8 @@ const test = suite('kafka share groups')
 const groupId = 'workers'
 const recordsOf = (text) => text.split(' ').map((value) => ({ value }))
 
-async function start(use, configs = {}) {
-  const peer = await peerOf(use)
+async function start(use, configs = {}, options = {}) {
+  const peer = await peerOf(use, options)
   const address = await addressOf(use, peer)
   const admin = await connect(use, address)
   await create(admin, 'jobs')
@@ -57,6 +59,23 @@ test('a record is given up at the delivery limit', async ({ use }) => {
   assert.is(await positionOf(admin), 'jobs 1+0')
 })
 
+test('a record that always fails takes no other record of its batch to the delivery limit', async ({ use }) => {
+  const { join, send, admin } = await start(use)
+  const ann = await join('ann')
+  await send(Array.from({ length: 20 }, (_, at) => at).join(' '))
+  const [sizes, accepted] = [[], []]
+  while ((await positionOf(admin)) !== 'jobs 20+0') {
+    const offsets = (await ann.take(1)).split(' ').map((each) => Number.parseInt(each, 10))
+    const type = offsets.includes(1) ? 'release' : 'accept'
+    assert.is(await ann.ack(offsets[0], ...offsets.map(() => type)), 'OK')
+    sizes.push(offsets.length)
+    if (type === 'accept') accepted.push(...offsets)
+  }
+  assert.is(accepted.length, 19)
+  // These are the sizes of Kafka 4.3.
+  assert.equal(sizes, [20, 20, 20, 10, ...Array(10).fill(1), 10])
+})
+
 test('a lock expires unless it is renewed', async ({ use }) => {
   const { join, send, admin } = await start(use)
   const [ann, bob] = [await join('ann'), await join('bob')]
@@ -92,6 +111,34 @@ test('a member that does not fetch holds back no record, and an exact limit spli
   assert.is(await ann.take(2, two), 'a:1 b:1')
   assert.is(await bob.take(2, two), 'c:1 d:1')
   assert.is(await ann.take(1, two), 'e:1')
+})
+
+test('a new leader lends new records while an absent member may have earlier ones', async ({ use, dir }) => {
+  const data = dir()
+  const before = await start(use, {}, { data })
+  await before.send('held')
+  // This member falls silent without leaving, like one whose peer was killed.
+  const { shareGroups } = brokerOf(before.peer, 'test').enter(anybody, '/').logs.find('jobs', 'read').partition(0)
+  const terms = { mode: 'shared', name: 'lost', leaseMs: 600_000, priority: 0, unackedMax: 9, consumersMax: 9 }
+  const lost = shareGroups.borrower(
+    { group: groupId, terms, start: 'earliest', isTemporary: false },
+    { hasRoom: () => true, onLent() {}, onEnded: assert.unreachable },
+  )
+  await lost.open()
+  lost.grant(1)
+  await until(() => lost.held.length > 0)
+  lost.close()
+  await before.peer.close()
+
+  const { join, send, admin } = await start(use, {}, { data })
+  const ann = await join('ann')
+  assert.is(await positionOf(admin), 'jobs 0+1')
+  await send('new')
+  assert.is(await ann.take(1), 'new:1')
+  assert.is(await ann.ack(1, 'release'), 'OK')
+  assert.is(await ann.take(1), 'new:2')
+  assert.is(await ann.ack(1, 'accept'), 'OK')
+  assert.equal([await ann.fetch(), await positionOf(admin)], ['', 'jobs 0+1'])
 })
 
 test('a partition lends no further batch at the limit of locks', async ({ use }) => {
@@ -211,6 +258,34 @@ test('a member needs the right to read its group and its topic, also in an open 
   await root.send('createAcls', { creations: [{ ...acl, resourceType: 2, resourceName: 'jobs', permissionType: 2 }] })
   assert.is(await again.ack(0, 'accept'), 'TOPIC_AUTHORIZATION_FAILED')
   assert.is(await again.fetch(), 'TOPIC_AUTHORIZATION_FAILED')
+})
+
+test('a fetch that waits gets no record after the right to its group has ended', async ({ use }) => {
+  const { join, peer, address } = await start(use)
+  await addUser(peer, 'root', { isAdministrator: true, namespace: '/' })
+  await addUser(peer, 'ann', { namespace: '/' })
+  const [ann, root] = [await join('ann', { user: 'ann' }), await connect(use, address, 'root')]
+  assert.is(await ann.fetch(), '')
+  const fetching = ann.fetch({ maxWaitMs: 20_000 })
+  const acl = { principal: 'User:ann', host: '*', operation: operations.read, resourcePatternType: 3 }
+  await root.send('createAcls', { creations: [{ ...acl, resourceType: 3, resourceName: groupId, permissionType: 2 }] })
+  await produce(root, 'jobs', recordsOf('a'))
+  assert.is(await fetching, 'GROUP_AUTHORIZATION_FAILED')
+})
+
+test('the JavaScript API creates a share group, and moves or deletes it only without members', async ({ use }) => {
+  const { join, send, peer, admin } = await start(use)
+  await send('a b')
+  const group = peer.log('jobs').group('share:workers')
+  await group.seek(1)
+  assert.is(await positionOf(admin), 'jobs 1+1')
+  const ann = await join('ann')
+  assert.is(await ann.take(1), 'b:1')
+  for (const change of [() => group.seek('earliest'), () => group.delete()])
+    assert.match(await change().catch(String), 'stop its consumers')
+  await ann.leave()
+  await group.delete()
+  assert.equal([(await admin.send('listGroups', {})).groups, (await peer.inventory()).subscriptions], [[], []])
 })
 
 test('the inventory shows a share group with its backlog and its members', async ({ use }) => {
