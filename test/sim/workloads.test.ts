@@ -57,6 +57,7 @@ for (const [workload, least] of runs)
   )
 
 for (const [seed, name] of [
+  [8, 'a record that is returned just before its consumer joins again is lent again'],
   [147, 'a share record whose last delivery was in a lost response is not reported as lost'],
   [192, 'a partition keeps its leader after a voter has returned as a new replica'],
 ] as const)

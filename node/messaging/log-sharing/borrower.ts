@@ -325,7 +325,7 @@ export class Borrower {
         throw error
       })
       // A session that began meanwhile has reported these records as held, so it must settle them again.
-      if (!answer.mustJoin && request.session === this.#session) return
+      if (!answer.mustJoin && request.session === this.#session) return this.#settler.onConfirmed()
       this.#rejoin(request.session)
       if (request.returns.length === 0 && request.transaction === undefined) return
       if (this.#isOver) throw new SharingRefused('expired')

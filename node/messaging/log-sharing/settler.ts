@@ -10,6 +10,7 @@ class GroupRound extends Round {
   readonly transaction: AcksInTransaction | undefined
   returns: Return[] = []
   returnedRanges = 0
+  isConfirmed = false
 
   constructor(transaction: AcksInTransaction | undefined) {
     super()
@@ -32,7 +33,16 @@ export class Settler extends Rounds<GroupRound> {
 
   /** The offsets whose settlement the leader has not confirmed. A new leader must not lend them to anybody else. */
   get unconfirmed(): OffsetRange[] {
-    return this.rounds.flatMap(offsetsOf)
+    return this.rounds.filter(({ isConfirmed }) => !isConfirmed).flatMap(offsetsOf)
+  }
+
+  /**
+   * Call this at once when the leader has confirmed the current round. The round ends only a moment later, and a session
+   * that began in between would report records that nobody settles again.
+   */
+  onConfirmed(): void {
+    const [round] = this.rounds
+    if (round !== undefined) round.isConfirmed = true
   }
 
   ack(ranges: readonly OffsetRange[], transaction?: AcksInTransaction): Promise<void> {
