@@ -37,8 +37,8 @@ export class Settler extends Rounds<GroupRound> {
   }
 
   /**
-   * Call this at once when the leader has confirmed the current round. The round ends only a moment later, and a session
-   * that began in between would report records that nobody settles again.
+   * Call this at once when the leader has confirmed the current round. The round ends only a moment later, and a
+   * session that began in between would report records that nobody settles again.
    */
   onConfirmed(): void {
     const [round] = this.rounds

@@ -72,9 +72,9 @@ export class Inbox {
 }
 
 /**
- * Returns how many of the loan's records may be delivered together, or undefined for any number. As in Kafka, the number
- * halves from half of the delivery limit on, and the last delivery is alone. Otherwise, one record that makes its
- * consumer fail would use up the deliveries of its whole batch.
+ * Returns how many of the loan's records may be delivered together, or undefined for any number. As in Kafka, the
+ * number halves from half of the delivery limit on, and the last delivery is alone. Otherwise, one record that makes
+ * its consumer fail would use up the deliveries of its whole batch.
  */
 function portionOf({ tries = [], first, end }: Loan, deliveriesMax: number): number | undefined {
   const failures = tries.reduce((most, [, count]) => Math.max(most, count), 0)
