@@ -35,7 +35,7 @@ export class Inbox {
 
   /**
    * Takes the records with the lowest offsets. The last batch may exceed the room, so that a member advances. Records
-   * that have failed often get a response of their own.
+   * with many failed deliveries get a response of their own.
    */
   take(room: Room, deliveriesMax: number): Taken {
     const loans = this.#loans.sort((a, b) => a.first - b.first || firstOpenIn(a) - firstOpenIn(b))
