@@ -6,7 +6,7 @@ jobs:
     runs-on: ubuntu-latest
     services:
       grapevine:
-        image: grapevine-dev:0.4.0
+        image: grapevine-dev:0.5.0
         ports: ['1883:1883', '5672:5672', '6650:6650', '7400:7400', '8081:8081', '9092:9092', '9324:9324', '61613:61613', '61616:61616']
     env:
       AMQP_URL: amqp://localhost:5672

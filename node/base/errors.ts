@@ -62,7 +62,7 @@ export interface ErrorData {
   RemovalTimeout: { peer: string; votes: number; topics: number }
   /** The cluster secret is unchanged. `peers` lists the peers that prevented the rotation. */
   RotationRefused: {
-    reason: 'open' | 'removed' | 'old-version' | 'no-majority' | 'in-progress' | 'full'
+    reason: 'open' | 'removed' | 'no-majority' | 'in-progress' | 'full'
     peers: string[]
   }
   /**

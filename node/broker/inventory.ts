@@ -63,11 +63,6 @@ export class Inventory {
     )
   }
 
-  /** Whether a member runs an earlier release, whose clients the inventory cannot see. */
-  get isPartial(): boolean {
-    return this.#options.members.outdated().length > 0
-  }
-
   /** Lists the members of the cluster, including the members that are down. */
   members(): PeerId[] {
     return this.#options.members.entries.peers()

@@ -36,7 +36,6 @@ export class PartitionMoves {
   /** Resolves with the reason if the move is refused. Rejects with `InvalidOption` or `RegistryFull`. */
   async start(voters: readonly PeerId[], to: readonly PeerId[]): Promise<string | undefined> {
     const { placements, rebalancer } = this.#logs
-    placements.checkVersions()
     const objection = rebalancer.objectionTo(to, voters)
     if (objection === undefined) await placements.set(this.#topic, { from: voters, to, at: 0 })
     return objection

@@ -153,11 +153,6 @@ export class QueueCatalog {
     return stored && this.#parts.temporary.open(stored)?.about
   }
 
-  /** False while a member of the cluster has a version without streams. */
-  get allowsStreams(): boolean {
-    return this.#parts.queues.engines.lackingStreams.length === 0
-  }
-
   /** A number that changes whenever a durable queue is declared or deleted. */
   get changes(): number {
     return this.#parts.queues.rules.catalog.changes
@@ -273,7 +268,6 @@ export class QueueCatalog {
   async #createDurable(stored: TopicName, declaration: Declaration): Promise<BrokerQueue> {
     const { rules, protocol, settings } = declaration
     const { catalog, usage } = this.#parts.queues.rules
-    if (rules.isStream) this.#parts.queues.engines.requireStreams()
     await this.#parts.queues.engines.prepare(stored, declaration)
     await catalog.declare(stored, rules, protocol, JSON.stringify(settings))
     usage.touch(stored)

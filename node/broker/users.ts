@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { closedError, type GrapevineError, optionError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock, Random } from '../base/ports.ts'
-import type { PasswordOptions, PeerId, Quota, Rights, UserOptions, UserSummary, Users } from '../base/types.ts'
+import type { PasswordOptions, Quota, Rights, UserOptions, UserSummary, Users } from '../base/types.ts'
 import { checkNamespace, checkObject, checkOptions, invalidArgument, invalidOption } from '../base/validate.ts'
 import { NamePattern } from '../base/wire/name-pattern.ts'
 import type { RegistrySync, WriteOptions } from '../cluster/registry/registry.ts'
@@ -30,8 +30,6 @@ export interface MeshUsersOptions
   view: Pick<View, 'current'>
   random: Random
   clock: Clock
-  /** Lists the members of earlier releases, which ignore ACLs. */
-  outdated(): PeerId[]
 }
 
 interface Credentials {
@@ -147,16 +145,7 @@ export class MeshUsers implements Users {
     const { acls } = this.accounts
     if (acls.count >= limits.kafkaAclsMax && !acls.has(acl))
       throw invalidOption('acl', `exceeds the limit of ${limits.kafkaAclsMax} ACLs: use prefixes, or delete some`)
-    const outdated = acl.isAllowed ? [] : this.#options.outdated()
-    if (outdated.length > 0)
-      throw invalidOption('acl', `denies, which earlier releases ignore: upgrade or remove ${outdated.join(', ')}`)
     await this.#put(aclEntryNameOf(acl), acl, 0)
-  }
-
-  /** Lists the members that ignore a stored denial, because they joined or were downgraded after it was added. */
-  ignoringAcls(): PeerId[] {
-    const outdated = this.#options.outdated()
-    return outdated.length > 0 && this.accounts.acls.all().some(({ isAllowed }) => !isAllowed) ? outdated : []
   }
 
   async removeAcls(acls: readonly Acl[]): Promise<void> {

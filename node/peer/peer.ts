@@ -224,7 +224,6 @@ class RunningPeer implements Peer {
     const { host, store, presence, friends, placement, broker, secondDisk } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     const guests = this.#running.membership.list.guests()
-    const ignoringAcls = broker.users.ignoringAcls()
     const linkAddresses = this.#running.links.addresses
     return {
       id: host.id,
@@ -245,7 +244,6 @@ class RunningPeer implements Peer {
       strictMetadata: this.#running.view.isStrict,
       ...(placement.unsent.removed > 0 && { unsentRemoved: placement.unsent.removed }),
       ...(guests.length > 0 && { guests }),
-      ...(ignoringAcls.length > 0 && { ignoringAcls }),
       troubles: [...this.#assembly.events.troubles],
       peersKnown: [...presence.cards()].length,
       friends: friends.list().length,

@@ -5,8 +5,8 @@ export const outdatedMutants: readonly Mutant[] = [
   {
     name: 'commit-without-a-reservation',
     file: 'node/messaging/commit/commits.ts',
-    find: ' && this.#options.mayReserve()',
-    replace: ' && false',
+    find: 'isLogFeed(receipt.receipt.slice(0, 32))',
+    replace: 'false',
     breaks: 'G7',
     workload: 'commits',
     why: 'two workers commit results for one message of a queue on a log',

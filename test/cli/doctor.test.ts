@@ -197,7 +197,6 @@ test('a doctor names what cannot be prepared on any machine', () => {
   assert.equal(causes({ status: { ...status, troubles: [crowded] } }), ['topic-full'])
   const expired = { type: 'file-refused' as const, reason: 'no certificate', time: 1 }
   assert.equal(causes({ status: { ...status, troubles: [expired] } }), ['file-refused'])
-  assert.equal(causes({ status: { ...status, ignoringAcls: ['b'] } }), ['acls-ignored'])
   const atLimit = (limit: string) =>
     diagnose({
       place: { kind: 'answers' },

@@ -1,27 +1,17 @@
-/** Checkouts of the releases, from the history of this clone. Every later version must work with their peers. */
+/** Checkouts of the releases, from the history of this clone. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isRun, type Suite } from '../helper/suite.ts'
 
-export const releases = ['a641435', '98695bed', '56184942', 'e58665c8'] as const
-export type Release = (typeof releases)[number]
+type Release = 'a641435' | '98695bed' | '56184942' | 'e58665c8' | '72fd9ca6'
 
-/** Where the fixtures of a release are, relative to this folder. */
-export const folderOf = (release: Release): string => (release === 'a641435' ? '.' : release)
-
-/** The releases of this run, each with the suite that declares its tests. CI has only the newest release. */
-export function releasesFor(test: Suite): [Suite, Release][] {
-  return releases
-    .map((release): [Suite, Release] => [release === releases.at(-1) ? test : test.release, release])
-    .filter(([part]) => isRun(part))
-}
+export const lastRelease: Release = '72fd9ca6'
 
 const root = join(import.meta.dirname, '../..')
 
 /** A folder with the release and its dependencies, or the reason why there is none. Test files of a run share it. */
-export function releasedCheckout(commit: Release = 'a641435'): { path: string } | { missing: string } {
+export function releasedCheckout(commit: Release): { path: string } | { missing: string } {
   const parent = process.env.GRAPEVINE_TEST_SHARED ?? temporaryFolder()
   const path = join(parent, commit)
   if (existsSync(path)) return { path }

@@ -5,7 +5,7 @@ import { type Finding, peerText, risk, wrong } from './finding.ts'
 const clockMsMax = 5_000
 
 export function clusterFindings(facts: Facts): Finding[] {
-  return [...clockFindings(facts), ...versionFindings(facts), ...aclFindings(facts)]
+  return [...clockFindings(facts), ...versionFindings(facts)]
 }
 
 function clockFindings({ status, mesh = [], at }: Facts): Finding[] {
@@ -38,17 +38,7 @@ function versionFindings({ mesh = [] }: Facts): Finding[] {
     risk(
       'versions-differ',
       `The peers of the cluster run different versions: ${versions.join(', ')}.`,
-      'Upgrade the peers to the same version, one at a time.',
+      'Upgrade the peers to the same version.',
     ),
   ]
-}
-
-function aclFindings({ status, members = [] }: Facts): Finding[] {
-  return (status?.ignoringAcls ?? []).map((id) =>
-    wrong(
-      'acls-ignored',
-      `Peer ${peerText(members.find((member) => member.id === id) ?? { id })} runs an earlier release, so ACLs that deny do not apply to its Kafka clients.`,
-      'Upgrade the peer, or remove it with `grapevine peer delete`.',
-    ),
-  )
 }

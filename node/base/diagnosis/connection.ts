@@ -4,6 +4,8 @@ import { type Finding, risk, wrong } from './finding.ts'
 
 /** A running peer with another secret dials again within this time, because its back-off is at most 30 seconds. */
 const retryMs = 45_000
+const otherVersion = /protocol version/
+const sameRelease = 'Stop all peers, those in memory first, and start them with the same release.'
 const isLoopback = (address: string) => /^\/ip4\/127\.|^\/ip6\/::1\//.test(address)
 
 export function connectionFindings({ status, mesh = [], at }: Facts): Finding[] {
@@ -14,7 +16,11 @@ export function connectionFindings({ status, mesh = [], at }: Facts): Finding[] 
   const friends = mesh.find(({ id }) => id === status.id)?.friends.map(({ id }) => id) ?? []
   const connected = mesh.flatMap(({ id, addresses }) => (friends.includes(id) ? addresses.map(withoutId) : []))
   const failing = status.joins.filter(({ state, address }) => state === 'failing' && !connected.includes(address))
-  const found = [...secretFindings(status, at), ...failing.map((join) => joinFinding(join, unreached))]
+  const found = [
+    ...versionFindings(status, at),
+    ...secretFindings(status, at),
+    ...failing.map((join) => joinFinding(join, unreached)),
+  ]
   if (status.friends > 0 || found.length > 0) return found
   const joinsRemote = status.joins.some(({ address }) => !isLoopback(address))
   if (mesh.length > 1 || !joinsRemote || !status.addresses.every(isLoopback)) return [aloneFinding(status)]
@@ -29,12 +35,32 @@ export function connectionFindings({ status, mesh = [], at }: Facts): Finding[] 
 }
 
 /** A refusal that has not recurred has lost its cause. */
-function secretFindings({ troubles, joins }: PeerStatus, at: number): Finding[] {
+function recentRefusals(
+  { troubles, joins }: PeerStatus,
+  at: number,
+  cause: RegExp,
+): { address: string; reason: string }[] {
   const isJoined = (refused: string) =>
     joins.some(({ address, state }) => state === 'friend' && withoutId(address) === withoutId(refused))
-  const recent = troubles
+  return troubles
     .flatMap((each) => (each.type === 'refused' && at - each.time < retryMs ? each : []))
-    .filter(({ address, reason }) => /secret/.test(reason) && !isJoined(address))
+    .filter(({ address, reason }) => cause.test(reason) && !isJoined(address))
+}
+
+function versionFindings(status: PeerStatus, at: number): Finding[] {
+  const last = recentRefusals(status, at, otherVersion).at(-1)
+  if (last === undefined) return []
+  return [
+    wrong(
+      'other-protocol-version',
+      `The peer at ${last.address} runs another release, so the two peers refuse each other.`,
+      sameRelease,
+    ),
+  ]
+}
+
+function secretFindings(status: PeerStatus, at: number): Finding[] {
+  const recent = recentRefusals(status, at, /secret/)
   const [certain, last] = [recent.findLast(({ reason }) => !isAmbiguous(reason)), recent.at(-1)]
   if (certain !== undefined)
     return [
@@ -77,6 +103,8 @@ function aloneFinding({ joins, settings }: PeerStatus): Finding {
 
 function joinFinding({ address, failure = '' }: JoinStatus, finding: typeof risk): Finding {
   const ifRetired = 'If that peer no longer exists, take its address out of --join.'
+  if (otherVersion.test(failure))
+    return wrong('join-other-version', `This peer cannot join ${address}, which runs another release.`, sameRelease)
   if (/ECONNREFUSED/.test(failure))
     return finding(
       'join-refused',

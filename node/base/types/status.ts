@@ -122,8 +122,6 @@ export interface PeerStatus {
   strictMetadata?: boolean
   /** The other running guests, and all guests that have a data directory. Missing if there are none. */
   guests?: Guest[]
-  /** The members of earlier releases, if the cluster has an ACL that denies. Missing if there are none. */
-  ignoringAcls?: PeerId[]
   /** The last 50 events that reported a problem since the peer started, oldest first. */
   troubles: PeerEvent[]
   peersKnown: number

@@ -1,5 +1,3 @@
-/** The modules of a peer that links and the bindings of subjects to logs use. */
-import { optionError } from '../../base/errors.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
@@ -17,11 +15,4 @@ export interface ForwardParts extends Omit<DefinitionParts, 'forwarding'> {
   readonly leases: Leases
   /** Opens a scope with all permissions. */
   enter(namespace: string): Scope
-}
-
-/** Throws `InvalidOption`, because a leader of an earlier release would store no forwarded message. */
-export function requireForwarding({ members }: ForwardParts, what: string): void {
-  const outdated = members.lacking('forwarding')
-  if (outdated.length > 0)
-    throw optionError('name', `${what} need this release on every member: upgrade or remove ${outdated.join(', ')}`)
 }

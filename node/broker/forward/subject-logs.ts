@@ -21,7 +21,7 @@ import { filterOf } from '../../messaging/subject/bindings.ts'
 import { accepts, withoutDeliveryHeaders } from '../../messaging/subject/message.ts'
 import { FilterIndex } from '../../messaging/subject/tree.ts'
 import type { SubjectFilter } from '../subjects.ts'
-import { type ForwardParts, requireForwarding } from './parts.ts'
+import type { ForwardParts } from './parts.ts'
 import { forgetSubjects, openSubjectSource, prepareSubjects, type SubjectCursor } from './subject-source.ts'
 import { Table } from './table.ts'
 
@@ -70,7 +70,6 @@ export class SubjectLogs {
   async change(change: 'bind' | 'unbind', { log: name, filter, where }: SubjectLogBinding): Promise<void> {
     const parts = this.#parts
     await parts.view.lookUp()
-    if (change === 'bind') requireForwarding(parts, 'bindings to logs')
     if (change === 'bind' && parts.logs.entries.find(name) === undefined) await parts.logs.log(name).create()
     const entry = parts.logs.entries.find(name)
     if (entry === undefined) return

@@ -30,7 +30,6 @@ import { Duties } from '../../messaging/forward/duties.ts'
 import { pause } from '../../messaging/forward/forwarder.ts'
 import { isLoopback, withoutPeerId } from '../../network/host/address.ts'
 import { type LinkListener, listenForLinks } from '../../network/host/link-host.ts'
-import { requireForwarding } from '../forward/parts.ts'
 import type { Table } from '../forward/table.ts'
 import type { LinkParts } from './destinations.ts'
 import { changeEnds } from './ends.ts'
@@ -195,7 +194,6 @@ export class Links implements MeshLinks {
     checkFlows(resolved(flows, name), namespace)
     if (known === undefined && flows.in.length + flows.out.length === 0)
       throw optionError('in', `link ${name} needs a flow, such as queue:orders`)
-    requireForwarding(parts, 'links')
     return { ...flows, namespace, ...(bytesPerSecond && { bytesPerSecond }) }
   }
 
@@ -320,7 +318,6 @@ export class Links implements MeshLinks {
       )
     if (known === undefined && siteTables.login.all(parts).length >= limits.meshLinkHubsMax)
       throw optionError('link', `this cluster is the site of ${limits.meshLinkHubsMax} hubs, which is the limit`)
-    requireForwarding(parts, 'links')
     const key = known?.key ?? (await agreed(parts, `uplink-key/${hub}/${link}`, randomText(parts, 32)))
     const [before, consent] = [acceptedFlows(parts, link), siteTables.consent.get(parts, link)]
     await siteTables.consent.put(parts, link, {

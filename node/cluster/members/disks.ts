@@ -23,7 +23,7 @@ export class Disks {
     return this.#hasSeenOne || this.#members.entries.count > 0
   }
 
-  /** Whether the peer is a member with a disk. The cards of the first releases name no storage, and count as disks. */
+  /** Whether the peer is a member with a disk. */
   has(peer: PeerId): boolean {
     const card = this.#members.cardOf(peer)
     return card?.role === 'peer' ? card.storage !== 'memory' : this.#members.entries.has(peer)

@@ -18,8 +18,6 @@ const memberRecord = z.object({
   zone: label.optional(),
   /** True if the peer shut down gracefully. It remains false after a crash. */
   isStopped: z.boolean(),
-  /** What the peer's version can do, beyond version 0.2.0. */
-  features: z.array(z.string()).optional(),
   /** The peer's option `expectPeers`, if it is above 1. */
   expects: z.int().optional(),
   /** Set if the member has restarted as a guest. It remains a member until it has handed over. */

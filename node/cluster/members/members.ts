@@ -55,7 +55,6 @@ interface Absence {
   readonly isMissed: boolean
 }
 
-const features = ['log-queues', 'barrier', 'reservations', 'forwarding', 'streams'] as const
 const tickMs = 1_000
 const lookMs = 50
 
@@ -140,17 +139,6 @@ export class Members {
     return count === 0 || hasRemovals ? count : Math.max(count, expected, this.#options.expectPeers)
   }
 
-  /** Returns the members, present or absent, whose version has no queues on logs. */
-  outdated(): PeerId[] {
-    const running = this.cards().filter(({ version }) => /^0\.[12]\./.test(version))
-    return [...new Set([...this.lacking('log-queues'), ...running.map(({ peer }) => peer)])]
-  }
-
-  /** Returns the members with a disk, present or absent, whose version lacks the feature. */
-  lacking(feature: (typeof features)[number]): PeerId[] {
-    return this.entries.peers().filter((peer) => !this.entries.recordOf(peer)?.features?.includes(feature))
-  }
-
   isLowOnDisk(peer: PeerId): boolean {
     return this.cardOf(peer)?.lowSince !== undefined
   }
@@ -216,12 +204,9 @@ export class Members {
 
   /**
    * Returns the present and absent members. Omits members that are lost, and absent members that shut down gracefully.
-   * Also omits peers that run an older version, because they take no part in claims.
    */
   known(): KnownMember[] {
-    const present = this.cards().flatMap(({ peer, storage }) =>
-      storage === undefined ? [] : [{ peer, hasDisk: storage === 'disk', isPresent: true }],
-    )
+    const present = this.cards().map(({ peer, storage }) => ({ peer, hasDisk: storage === 'disk', isPresent: true }))
     const missed = [...this.#absences].flatMap(([peer, { isMissed }]) => (isMissed ? [{ peer, hasDisk: false }] : []))
     const absent = [...this.entries.peers().map((peer) => ({ peer, hasDisk: true })), ...missed]
       .filter(({ peer }) => this.cardOf(peer) === undefined && this.departureOf(peer) !== 'stopped')
@@ -230,11 +215,11 @@ export class Members {
   }
 
   /**
-   * Returns the present members that are not leaving, except peers that run an older version. The order depends only on
-   * `name` and the peer ids, so all peers compute the same order.
+   * Returns the present members that are not leaving. The order depends only on `name` and the peer ids, so all peers
+   * compute the same order.
    */
   ranked(name: TopicName): PeerId[] {
-    const staying = this.cards().filter(({ storage, isLeaving }) => storage !== undefined && !isLeaving)
+    const staying = this.cards().filter(({ isLeaving }) => !isLeaving)
     return this.#options.presence.ranked(
       name,
       staying.map(({ peer }) => peer),
@@ -280,10 +265,9 @@ export class Members {
     // in memory and saves it later.
     const write = (record: MemberRecord, as?: 'guest') =>
       this.entries.describe(peer, record, as).catch(expecting(...operatingErrors))
-    const record = { name, zone, isStopped, features: [...features] }
+    const record = { name, zone, isStopped }
     if (role === 'peer') return write({ ...record, ...(expectPeers > 1 && { expects: expectPeers }) })
     await write(record, 'guest')
-    // Earlier releases know no resignation, and take this peer for a member that has stopped.
     if (this.isResigning) await write({ ...record, isStopped: true, resignation })
   }
 

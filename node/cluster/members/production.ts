@@ -27,12 +27,12 @@ export class Production {
   }
 
   /**
-   * The setting waits until every member supports it, and until a new cluster has met its expected members. A new peer
-   * that cannot reach the peers that it was told to join must assume that their cluster has formed.
+   * The setting waits until a new cluster has met its expected members. A new peer that cannot reach the peers that it
+   * was told to join must assume that their cluster has formed.
    */
   get isInForce(): boolean {
     const { members, hasCouncil } = this.#options
-    this.#isSupported ??= this.isOn && members.entries.count > 0 && members.lacking('barrier').length === 0
+    this.#isSupported ??= this.isOn && members.entries.count > 0
     if (!this.#isSupported) return false
     return hasCouncil() || members.entries.count >= members.expectedDisks || members.unanswered().length > 0
   }

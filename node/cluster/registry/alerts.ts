@@ -21,7 +21,6 @@ export class RegistryAlerts {
   #endFull: (() => void) | undefined
   #endOverfull: (() => void) | undefined
   #lateToldAt = Number.NEGATIVE_INFINITY
-  #isOldVersionTold = false
   /** Ends the report of each skipped entry. */
   readonly #skipped = new Map<string, () => void>()
 
@@ -73,14 +72,6 @@ export class RegistryAlerts {
     if (Math.abs(now - this.#lateToldAt) < limits.registryEndedMsMin) return
     this.#lateToldAt = now
     const reason = `A peer that was cut off from the cluster has returned with settings or bindings that are older than all remembered deletions, such as ${shownName(name)}, written by ${author}. These are now in effect. If you had deleted any of them, delete them again.`
-    this.#options.onLimit('registryEndedMax', reason)
-  }
-
-  oldVersion(): void {
-    if (this.#isOldVersionTold) return
-    this.#isOldVersionTold = true
-    const reason =
-      'A peer of version 0.1.0 sends entries that are older than all remembered deletions, and this peer ignores them. Upgrade that peer.'
     this.#options.onLimit('registryEndedMax', reason)
   }
 }

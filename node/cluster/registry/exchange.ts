@@ -4,7 +4,7 @@
  * `entries` of the buckets that differ. This file is unrelated to the exchanges that route messages.
  *
  *   message Exchange { bytes print = 1; bool ask = 2; bytes buckets = 3; repeated bytes entries = 4;
- *                      uint64 contact = 5;   // the sender's contact time plus 1; version 0.1.0 omits it
+ *                      uint64 contact = 5;   // the sender's contact time plus 1
  *                      bool ended = 6;       // the entries are tombstones or obsolete
  *                      uint64 ping = 7; uint64 pong = 8;     // a pong follows once all earlier messages are handled
  *                      uint64 skips = 9;     // see match.ts; barrier.ts has further fields
@@ -39,8 +39,6 @@ export interface ExchangeOptions {
   /** Returns the peers that can already report copies, each with an object that stands for its connection. */
   reporters?(): Iterable<readonly [PeerId, connection: object]>
   isLarge?(): boolean
-  /** Whether the friend is known to run an earlier release, which may have no registry. */
-  isOutdated?(peer: PeerId): boolean
   /** Called when this peer has the entries of a friend for the first time since its start. */
   onFirstLevel?(): void
   onMisbehaved(peer: PeerId, reason: string): void
@@ -50,7 +48,7 @@ export interface ExchangeOptions {
 interface Friend {
   /** The last fingerprint that the friend sent. Each message produces a new object, even if the bytes are the same. */
   print?: Uint8Array
-  /** The last time at which the friend was in sync with another peer. Undefined if it runs a version before 0.2.0. */
+  /** The last time at which the friend was in sync with another peer. Undefined before its first message. */
   contactTime?: number
   /**
    * True once we have had the same entries as the friend. From then on, it sends us new entries as they are written.
@@ -156,9 +154,8 @@ export class RegistryExchange {
   }
 
   /** Resolves with false if it has given up on a friend. */
-  async #awaitMatches(isWanted: (peer: PeerId) => boolean): Promise<boolean> {
-    const { links, isOutdated, clock } = this.#options
-    const isAwaited = (peer: PeerId) => isWanted(peer) && !isOutdated?.(peer)
+  async #awaitMatches(isAwaited: (peer: PeerId) => boolean): Promise<boolean> {
+    const { links, clock } = this.#options
     const isUnderway = (link: Link) => link.open && this.matchOf(link).isUnderway(clock.now()) && isAwaited(link.peer)
     const unlinked = this.#unlinked(isAwaited)
     const isLinked = () => this.#unlinked((peer) => unlinked.includes(peer)).length === 0
@@ -189,8 +186,7 @@ export class RegistryExchange {
    */
   async publish(entry: Entry, first?: () => Promise<void> | undefined): Promise<void> {
     this.#spread([entry])
-    // Wait only for friends that have sent a fingerprint. Peers of the first release have no registry and never
-    // respond.
+    // Wait only for friends that have sent a fingerprint.
     const asked = this.#options.links().filter((link) => this.#friendAt(link).print !== undefined)
     // Also accept a pong as confirmation, because the fingerprints may never match while other entries are being
     // written.
@@ -237,8 +233,7 @@ export class RegistryExchange {
 
   /** Whether this peer is new, and has a friend from which it can fetch the registry. */
   get isFetching(): boolean {
-    const { links, isOutdated } = this.#options
-    return this.firstSync.isHeld || (this.isNew && links().some((link) => !isOutdated?.(link.peer)))
+    return this.firstSync.isHeld || (this.isNew && this.#options.links().length > 0)
   }
 
   get wasEverLevel(): boolean {
@@ -250,8 +245,8 @@ export class RegistryExchange {
    * the bindings, an exchange would silently discard messages.
    */
   async #awaitFirstSync(): Promise<void> {
-    const { links, isOutdated } = this.#options
-    const owesAnswer = (link: Link) => this.#friendAt(link).print === undefined && !isOutdated?.(link.peer)
+    const { links } = this.#options
+    const owesAnswer = (link: Link) => this.#friendAt(link).print === undefined
     const isAnswered = () => !this.isNew || this.firstSync.isHeld || !links().some(owesAnswer)
     while (!isAnswered()) await this.#until(isAnswered)
     await this.firstSync.pending
@@ -324,8 +319,7 @@ export class RegistryExchange {
   }
 
   async #onEntries(link: Link, entries: readonly Uint8Array[], areEnded: boolean): Promise<void> {
-    const origin = this.#friendAt(link).contactTime === undefined ? 'unsure' : areEnded ? 'ended' : 'live'
-    const { news, merges, fault } = await this.#options.registry.accept(entries, origin)
+    const { news, merges, fault } = await this.#options.registry.accept(entries, areEnded ? 'ended' : 'live')
     if (news.length > 0) this.matchOf(link).onProgress(this.#options.clock.now())
     for (const entry of merges) this.#spread([entry])
     this.#onSent(news)
@@ -392,7 +386,7 @@ export class RegistryExchange {
     })
   }
 
-  /** Pings all friends that support pings. Returns a function that checks whether a given friend has answered. */
+  /** Pings all friends that have sent a message. Returns a function that checks whether a given friend has answered. */
   #ping(): (link: Link) => boolean {
     const ping = ++this.#pings
     for (const link of this.#options.links())

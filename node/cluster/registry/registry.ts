@@ -51,11 +51,8 @@ export interface RegistryOptions extends AlertOptions {
   isHere(peer: PeerId): boolean
 }
 
-/**
- * What the sender knows about the entries that it sent. `ended` means that they are tombstones or obsolete. `unsure`
- * means that the sender runs an older version, which keeps entries that newer peers have forgotten.
- */
-export type Origin = 'live' | 'ended' | 'unsure'
+/** What the sender knows about the entries that it sent. `ended` means that they are tombstones or obsolete. */
+export type Origin = 'live' | 'ended'
 
 interface Accepted {
   news: Entry[]
@@ -304,10 +301,6 @@ export class Registry {
     const isOld = entry.time <= this.horizon.time && entry.name !== horizonEntry
     if (isOld && (!isLive || origin === 'ended' || this.#isAbandoned(entry))) return 'skip'
     if (!isEntrySigned(entry)) throw new WireError('an entry of the registry is not signed by its author')
-    if (isOld && origin === 'unsure' && this.contact.time > 0) {
-      this.alerts.oldVersion()
-      return 'skip'
-    }
     if (isLive && !this.#hasRoomFor(entry, limits.registryOverfillMax)) {
       this.alerts.overfull(entry)
       return 'skip'

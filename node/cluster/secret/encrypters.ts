@@ -1,6 +1,6 @@
 /**
  * Adds a variant of each connection encrypter that runs an admission after its handshake. The original encrypters put
- * the founding secret into the Noise prologue, and are the only ones that earlier releases know.
+ * the founding secret into the Noise prologue.
  */
 import type { ConnectionEncrypter, MessageStream, Upgrader } from '@libp2p/interface'
 import type { NetworkParts, Ports } from '../../base/ports.ts'

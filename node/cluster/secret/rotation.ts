@@ -111,14 +111,6 @@ export class Rotator {
     if (!staying.includes(me)) throw refusal('removed', 'this peer is being removed. Use another peer', [me])
     const isExcluded = (id: PeerId) => id !== me && (named.includes(id) || keyring.excluded.includes(id))
     const kept = staying.filter((id) => !isExcluded(id))
-    // The cards of earlier releases do not name a storage.
-    const old = kept.filter((id) => members.cardOf(id) !== undefined && members.cardOf(id)?.storage === undefined)
-    if (old.length > 0)
-      throw refusal(
-        'old-version',
-        'the version of % cannot change its secret. Upgrade those peers, or leave them out',
-        old,
-      )
     const key = Buffer.from(random.bytes(32)).toString('base64url')
     const next = rotated(keyring, { key, kept, excluded: staying.filter(isExcluded) })
     if (Buffer.byteLength(JSON.stringify(next)) > limits.keyringBytesMax)

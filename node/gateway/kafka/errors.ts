@@ -165,7 +165,6 @@ const ofBlockRefusal: Record<BlockRefusal, KafkaError> = {
   'out-of-order': new KafkaError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'the batch does not follow the previous batch'),
   'transaction-state': new KafkaError('INVALID_TXN_STATE', 'the batch is not part of an open transaction'),
   duplicate: new KafkaError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'the partition already has the batch'),
-  'old-voter': new KafkaError('NOT_ENOUGH_REPLICAS', 'a voter runs an earlier version: upgrade all peers'),
 }
 
 /** `REQUEST_TIMED_OUT` tells a client that the outcome is unknown. */

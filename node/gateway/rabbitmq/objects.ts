@@ -60,13 +60,12 @@ export class Objects {
     const { inventory } = this.#parts.broker
     const [all, temporary] = await Promise.all([inventory.merged.queues(), inventory.list('temporaryQueues')])
     const counts = new Map<string | undefined, InventoryQueue>(all.map((each) => [each.storedName, each]))
-    const { isPartial } = inventory
     const durable = await this.#inEach(vhost, async (scope) => {
       const described = []
       for (const queue of await durableQueuesIn(scope)) {
         const { ready, inFlight, consumers: seen = [] } = counts.get(storedNameOf(scope.namespace, queue.name)) ?? {}
         // A client that polls is no consumer in RabbitMQ.
-        const consumers = isPartial ? await queue.consumers() : seen.filter(({ protocol }) => protocol !== 'SQS').length
+        const consumers = seen.filter(({ protocol }) => protocol !== 'SQS').length
         described.push(describeQueue(scope, queue.name, settingsOf(queue), { ready, inFlight, consumers }))
       }
       return described

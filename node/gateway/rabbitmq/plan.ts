@@ -102,10 +102,7 @@ export class Planner {
     const type = queue.arguments['x-queue-type'] ?? 'classic'
     if (type !== 'classic' && type !== 'quorum' && type !== 'stream')
       return this.#skip('queue', queue, `the queue type ${String(type)} is not supported`)
-    // Earlier versions skipped streams, so the same file must still work during and after an upgrade.
     const { queues } = this.#scopeOf(vhost)
-    if (type === 'stream' && !queues.allowsStreams)
-      return this.#skip('queue', queue, 'it is a stream, and not all members have a version with streams')
     if (type === 'stream' && (await queues.find(name))?.isStream === false)
       return this.#skip('queue', queue, 'it is a stream, but a queue of another type has its name')
     const settings = { durable, exclusive, autoDelete, arguments: queue.arguments }

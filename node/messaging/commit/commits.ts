@@ -49,8 +49,6 @@ export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'e
   joining: Pick<Joining, 'refusal'>
   /** Whether a message for this queue counts as confirmed only on two disks. */
   needsCopy(queue: TopicName): boolean
-  /** Whether all members know reservations. An earlier release would finish a commit that a leader has refused. */
-  mayReserve(): boolean
   /** Undefined unless the queue is classic and has a quorum. */
   reachesMajority(queue: TopicName): Promise<boolean> | undefined
 }
@@ -117,8 +115,7 @@ export class Commits {
     const reaching = [...inputs].flatMap((queue) => this.#options.reachesMajority(queue) ?? [])
     if (reaching.length > 0 && (await Promise.all(reaching)).includes(false)) throw aborted()
     if (!acks.every((each) => each.isHeld())) throw aborted()
-    const isReserved = ({ receipt }: CommitAck) =>
-      receipt !== undefined && isLogFeed(receipt.receipt.slice(0, 32)) && this.#options.mayReserve()
+    const isReserved = ({ receipt }: CommitAck) => receipt !== undefined && isLogFeed(receipt.receipt.slice(0, 32))
     const own = acks.filter((each) => !isReserved(each))
     const commit = { writes, acks: receiptsOf(own), reserved: receiptsOf(acks.filter(isReserved)) }
     const applying = this.#applyDirectly(commit, own) ?? this.#applyThroughJournal(commit, own)

@@ -16,8 +16,7 @@ export interface LogSourceOptions {
   /** The id of the log. */
   readonly id: string
   readonly group: PublicLogGroup<Uint8Array>
-  /** Undefined while a member of the cluster runs a release that cannot name origins. */
-  readonly origins: Origins | undefined
+  readonly origins: Origins
   contentOf(record: LogSourceRecord): Content
 }
 
@@ -33,7 +32,7 @@ export function openLogSource({ id, group, origins, contentOf }: LogSourceOption
       Map.groupBy(taken, ({ partition }) => partition),
       async ([partition, own]) => {
         const last = own.reduce((most, { offset }) => Math.max(most, offset), 0)
-        return [partition, await origins?.upTo(logTopicOf(id, partition), last)] as const
+        return [partition, await origins.upTo(logTopicOf(id, partition), last)] as const
       },
     )
     return new Map(await Promise.all(named))

@@ -115,26 +115,25 @@ export class LogBindings {
   }
 
   async #forward(binding: Binding, signal: AbortSignal): Promise<void> {
-    const { logs, members } = this.#options
+    const { logs } = this.#options
     const [log, group] = [nameOf(binding.log.name), this.#groupOf(binding.log, binding.group)]
-    let origins: Origins | undefined
+    const { origins } = logs
     await new Forwarder({
       clock: logs.steady,
       windowMax: limits.logBindingInFlightMax,
       openSource: async () => {
         this.#requireCurrent(binding)
-        origins = members.lacking('forwarding').length === 0 ? logs.origins : undefined
         return openLogSource({ id: binding.log.id, group, origins, contentOf: (record) => letterOf(log, record) })
       },
-      openDestination: () => inOrder(logs.steady, async (parcels) => this.#storeOf(binding, origins)(parcels)),
+      openDestination: () => inOrder(logs.steady, async (parcels) => this.#storeOf(binding)(parcels)),
     }).run(signal)
     if (!this.#duties.isClosed && this.#current(binding) === undefined) await group.delete()
   }
 
-  #storeOf(binding: Binding, origins: Origins | undefined): Store {
+  #storeOf(binding: Binding): Store {
     const { logs, routing, intake } = this.#options
     const { to, name, group, route = nameOf(binding.log.name) } = this.#requireCurrent(binding)
-    const queue = to === 'queue' && origins !== undefined ? logs.queues.catalog.find(name) : undefined
+    const queue = to === 'queue' ? logs.queues.catalog.find(name) : undefined
     if (queue === undefined)
       return sending(
         (parcel) => routing.sendTo(binding, parcel, route),

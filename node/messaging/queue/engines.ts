@@ -71,7 +71,6 @@ export class Engines {
   async setDefault(namespace: string, engine: QueueEngineName | undefined): Promise<void> {
     const { registry, tell, view } = this.#options
     await view.current()
-    if (engine === 'log') this.#requireSupport()
     if (engine !== this.defaultOf(namespace))
       await tell(await registry.put(prefix + encodeURIComponent(namespace), engine ?? ''))
   }
@@ -103,7 +102,7 @@ export class Engines {
     if (this.logs.has(name)) return false
     if (engine !== undefined) return engine === 'log'
     const usual = this.defaultOf(namespaceOf(name)) ?? (isStrict && members.expectedDisks >= membersMin && 'log')
-    return usual === 'log' && name !== forwardingQueue && !this.#catalog.has(name) && members.outdated().length === 0
+    return usual === 'log' && name !== forwardingQueue && !this.#catalog.has(name)
   }
 
   /** Call this before a gateway declares a new queue. Rejects with `NoMajority`. */
@@ -121,7 +120,6 @@ export class Engines {
           'engine',
           `is log, but ${name} is a classic queue: run ${commandText('queue migrate', [name])}`,
         )
-      this.#requireSupport()
       await this.prepare(name, wanted)
       await this.#catalog.changeOptions(name, asked)
     })
@@ -135,7 +133,6 @@ export class Engines {
       const message = `queue ${name} cannot be migrated while ${missing.join(', ')} may have some of its messages. Start or remove the missing peers`
       throw new GrapevineError('NoMajority', message, { log: name, partition: 0, missing })
     }
-    this.#requireSupport()
     const byRules = groupSettingsOf(name, (queue) => this.#catalog.rulesOf(queue))
     const own = Object.entries(requestedChanges(settings, settings)).filter(([setting]) => !(setting in byRules))
     await this.#catalog.changeOptions(name, Object.fromEntries(own))
@@ -176,23 +173,5 @@ export class Engines {
   onMoved(name: TopicName): void {
     this.onChanged(name)
     this.moveListeners.call(name)
-  }
-
-  /** An earlier version would lend a stream's messages, and remove them when they are acknowledged. */
-  get lackingStreams(): string[] {
-    const { members } = this.#options
-    return [...new Set([...members.outdated(), ...members.lacking('streams')])]
-  }
-
-  requireStreams(): void {
-    const outdated = this.lackingStreams
-    if (outdated.length > 0)
-      throw invalidOption('x-queue-type', `is stream, which every member must support: upgrade ${outdated.join(', ')}`)
-  }
-
-  #requireSupport(): void {
-    const outdated = this.#options.members.outdated()
-    if (outdated.length > 0)
-      throw invalidOption('engine', `is log, which every member must support: upgrade or remove ${outdated.join(', ')}`)
   }
 }

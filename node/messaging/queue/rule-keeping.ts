@@ -99,7 +99,6 @@ export class RuleKeeping {
       clock: steady,
       rulesOf,
       carriersOf: (queue) => placement.carriers(controlOf(queue, queueGroup)),
-      receiversOf: async (queue) => (await (await this.#memberOf(queue)).status()).members.map(({ peer }) => peer),
       deadLettersSent: async (queue) => {
         // A count waits for this peer's settlements, and for the dead letters that the leader is forwarding.
         const counting = queues.engines.logs

@@ -23,8 +23,6 @@ export interface UsageOptions extends Pick<RuleKeepingOptions, 'me' | 'calls' | 
   rulesOf(queue: TopicName): Rules | undefined
   /** Returns the other peers that have the queue open. */
   carriersOf(queue: TopicName): readonly PeerId[]
-  /** Returns the peers that are members of the queue's group. */
-  receiversOf(queue: TopicName): Promise<readonly PeerId[]>
   /** Resolves when the messages that were rejected on this peer have been dead-lettered. */
   deadLettersSent(queue: TopicName): Promise<void>
   /**
@@ -214,28 +212,21 @@ export class Usage {
   }
 
   async #survey(peers: readonly PeerId[], asked: Request, timeoutMs: number): Promise<Survey> {
-    const { calls, members, clock, isHere, receiversOf } = this.#options
+    const { calls, members, clock, isHere } = this.#options
     const queue = asked.queue as TopicName
     const answers = await within(clock, timeoutMs, (signal) =>
       Promise.all(peers.map((peer) => calls.call(peer, usageCalls, asked, signal))),
     )
     const given = answers.filter((each) => each !== undefined)
-    // Peers of version 0.1.0 do not answer surveys. Count each such peer as one consumer if it is a member of the
-    // queue's group.
-    const older = this.#options.carriersOf(queue).filter((peer) => !this.#answersCalls(peer))
-    const receivers = older.length === 0 ? [] : await receiversOf(queue)
     const known = members.known()
     const absent = known.filter(({ isPresent }) => !isPresent)
     const isAnyMissed = [...absent.map(({ peer }) => peer), ...(this.#uses.get(queue)?.users.keys() ?? [])].some(
       (peer) => isHere(peer) && !peers.includes(peer),
     )
-    const isCounted = older.length === 0 && answers.every((each) => each?.unsettled !== undefined)
+    const isCounted = answers.every((each) => each?.unsettled !== undefined)
     return {
       unsettled: isCounted ? given.reduce((sum, { unsettled = 0 }) => sum + unsettled, 0) : undefined,
-      consumers: given.reduce(
-        (sum, each) => sum + each.consumers,
-        older.filter((peer) => receivers.includes(peer)).length,
-      ),
+      consumers: given.reduce((sum, each) => sum + each.consumers, 0),
       idleMs: Math.min(...given.map(({ idleMs }) => idleMs)),
       isComplete: given.length === peers.length && !isAnyMissed && 2 * absent.length < Math.max(1, known.length),
     }
@@ -291,11 +282,9 @@ export class Usage {
     const { me, members, carriersOf } = this.#options
     const asked = members.ranked(queue).slice(0, limits.queueSurveyedMax)
     const users = this.#uses.get(queue)?.users.keys() ?? []
-    return [...new Set([me, ...asked, ...carriersOf(queue), ...users])].filter((peer) => this.#answersCalls(peer))
-  }
-
-  #answersCalls(peer: PeerId): boolean {
-    return this.#options.members.cardOf(peer)?.storage !== undefined
+    return [...new Set([me, ...asked, ...carriersOf(queue), ...users])].filter(
+      (peer) => members.cardOf(peer) !== undefined,
+    )
   }
 
   #mayBeDeleted(queue: TopicName): boolean {

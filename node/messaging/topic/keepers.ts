@@ -117,13 +117,7 @@ export class Keepers {
   }
 
   request(peer: PeerId, topic: TopicName, isExtra: boolean): void {
-    this.#options.friends.requestCarry(peer, topic, isExtra || this.ranksOtherwise(peer))
-  }
-
-  /** Releases before 0.4.0 rank members in memory like all others, so they may not know that they are keepers. */
-  ranksOtherwise(peer: PeerId): boolean {
-    const { members, presence } = this.#options
-    return members.isMixed && members.disks.has(peer) && /^0\.[1-3]\./.test(presence.card(peer)?.version ?? '')
+    this.#options.friends.requestCarry(peer, topic, isExtra)
   }
 
   /** Returns the friends that replicate the topic. Excludes a publisher that holds only its own records. */

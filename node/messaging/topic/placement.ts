@@ -452,13 +452,10 @@ export class ReplicaPlacement {
   }
 
   #remindKeepers(): void {
-    const { presence, sync, members, me } = this.#options
-    const unlisted = new Set(presence.unlisted())
-    for (const topic of members.isMixed ? [...presence.self().topics, ...unlisted] : unlisted)
-      for (const peer of this.#keepers.top(topic)) {
-        const isUnaware = unlisted.has(topic) || this.#keepers.ranksOtherwise(peer)
-        if (isUnaware && peer !== me && !sync.isHolder(peer, topic)) this.#keepers.request(peer, topic, false)
-      }
+    const { presence, sync, me } = this.#options
+    for (const topic of presence.unlisted())
+      for (const peer of this.#keepers.top(topic))
+        if (peer !== me && !sync.isHolder(peer, topic)) this.#keepers.request(peer, topic, false)
   }
 
   /** Stops fetching the topic, but keeps the stored records. */

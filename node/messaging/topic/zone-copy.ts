@@ -5,11 +5,10 @@
 
 import type { PeerId } from '../../base/types.ts'
 import type { Members } from '../../cluster/members/members.ts'
-import { knowsZones } from '../../network/presence/ranking.ts'
 
 export interface ZoneCopyOptions {
   me: PeerId
-  members: Pick<Members, 'cardOf' | 'cards' | 'known' | 'zoneOf' | 'disks'>
+  members: Pick<Members, 'cardOf' | 'known' | 'zoneOf' | 'disks'>
 }
 
 /**
@@ -54,8 +53,7 @@ export class ZoneCopy {
   #findOthers(): OtherZones {
     const { me, members } = this.#options
     const own = members.zoneOf(me)
-    // The keepers are not spread over zones while a peer of an earlier release runs.
-    if (own === undefined || !members.cards().every(knowsZones)) return 'none'
+    if (own === undefined) return 'none'
     const replicas = members.known().filter(({ peer }) => members.disks.counts(peer))
     // This peer is a guest or runs in memory, and every replica is elsewhere.
     if (!replicas.some(({ peer }) => members.zoneOf(peer) === own)) return 'none'

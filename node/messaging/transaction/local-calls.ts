@@ -104,8 +104,6 @@ class LocalCalls implements ProducerCalls {
       throw new GrapevineError('NoMajority', message, { log: coordinatorLog, partition: 0, missing: [] })
     }
     if (error.refusal === 'full') throw aborted(id, 'the coordinator has no room. Use fewer ids or fewer partitions')
-    if (error.refusal === 'old-voter')
-      throw aborted(id, 'a voter of the log runs an earlier release. Upgrade that peer')
     // A timeout and a newer producer both raise the epoch, but only a timeout keeps the previous epoch.
     const prefix = coordinated(ref).id
     const { transactions } = await this.#logs.coordination.ask('transactions', { prefix })

@@ -10,7 +10,6 @@ import type { PeerId } from '../../base/types.ts'
 import type { Link } from '../host/link.ts'
 import { peekCard, renewalOf } from '../presence/card.ts'
 import type { HeldCard, Presence } from '../presence/presence.ts'
-import { knowsZones } from '../presence/ranking.ts'
 import { answerList, answerPrints, firstPrints } from './card-prints.ts'
 import {
   type CardItem,
@@ -180,11 +179,10 @@ export class CardBroadcast {
     link?.send(this.#usesPrints(link) ? firstPrints(this.#all()) : this.#digest(false))
   }
 
-  /** The earlier releases, whose cards fail `knowsZones`, ignore fingerprints. */
   #usesPrints({ peer }: Link): boolean {
     const card = this.#options.cards.card(peer)
     // A friend whose card is unknown has probably just started, so it gets the full list.
-    return this.#options.cards.isLarge && card !== undefined && knowsZones(card)
+    return this.#options.cards.isLarge && card !== undefined
   }
 
   #all(): DigestEntry[] {

@@ -10,6 +10,7 @@ import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface
 import { limits } from '../../base/limits.ts'
 import type { Clock, NetworkParts } from '../../base/ports.ts'
 import { isSystemError } from '../../base/tasks.ts'
+import { protocolVersion, version } from '../../base/version.ts'
 import { setRecent } from '../../base/wire/maps.ts'
 import { isRelayed, withoutPeerId } from './address.ts'
 import { onWritten } from './frame-memory.ts'
@@ -33,7 +34,11 @@ const reasons = {
   brokenOff: 'broke off the handshake: it gave up waiting, was looking for another peer, or has another secret',
   identity: 'is another peer than the address names: take a new invite',
   greeting: 'is not a Grapevine peer',
+  version: `runs another release of Grapevine, which does not speak protocol version ${protocolVersion} as ${version} does: stop all peers, and start them with one release`,
 }
+
+/** Ends the name of each encrypter, so peers of different versions agree on none, and exchange nothing else. */
+export const versionSuffix = `/v${protocolVersion}`
 
 /** A handshake that this peer began, and that the other side refused. */
 export interface FailedHandshake {
@@ -102,6 +107,7 @@ export function watchEncrypters(
         return secured as never
       }
     }
+    encrypter.protocol += versionSuffix
     encrypter.secureInbound = noting(inbound as Secure)
     encrypter.secureOutbound = noting(outbound as Secure)
     return encrypter
@@ -159,7 +165,7 @@ async function upgrade<T>(
     // A side that has waited too long closes the connection, which says nothing about its secret.
     if (connection.direction === 'outbound' && watch.cutOff.has(connection))
       throw new Error('it closed the connection during the handshake', { cause: error })
-    const cause = causeOf(connection, watch)
+    const cause = causeOf(connection, own.greeting, watch)
     const reason = reasons[cause]
     if (connection.direction === 'outbound') watch.onHandshakeFailed?.({ address, cause, reason })
     watch.onRefused(address, reason)
@@ -168,17 +174,26 @@ async function upgrade<T>(
   }
 }
 
-function causeOf(connection: MultiaddrConnection, { encrypted, wrongPeers }: ConnectionWatch): keyof typeof reasons {
+function causeOf(
+  connection: MultiaddrConnection,
+  greeting: string,
+  { encrypted, wrongPeers }: ConnectionWatch,
+): keyof typeof reasons {
   if (wrongPeers.has(connection)) return 'identity'
-  if (!encrypted.has(connection)) return 'greeting'
+  if (!encrypted.has(connection)) return isOtherVersion(greeting) ? 'version' : 'greeting'
   return connection.direction === 'inbound' ? 'brokenOff' : 'mesh'
+}
+
+/** Whether the other side has declined our encrypters (`na`), or has offered only those of another version. */
+function isOtherVersion(greeting: string): boolean {
+  return /\/multistream\/.*(\bna\n|noise)/s.test(greeting) && !greeting.includes(`${versionSuffix}\n`)
 }
 
 function countBytes(
   connection: MultiaddrConnection,
   { traffic: total, trafficOf, encrypted }: ConnectionWatch,
-): { received: number } {
-  const own = { received: 0 }
+): { received: number; greeting: string } {
+  const own = { received: 0, greeting: '' }
   trafficOf.set(connection.timeline, own)
   trafficOf.set(connection.remoteAddr, own)
   const send = connection.send.bind(connection)
@@ -188,14 +203,18 @@ function countBytes(
   }
   // Wrap `onData` instead of adding a 'message' listener. A listener would start the flow of data before the handshake
   // is listening, and bytes would be lost.
-  const receiver = connection as MultiaddrConnection & { onData?: (data: { byteLength: number }) => void }
+  const receiver = connection as MultiaddrConnection & {
+    onData?: (data: Pick<Uint8Array, 'byteLength' | 'subarray'>) => void
+  }
   const onData = receiver.onData?.bind(connection)
   if (onData !== undefined) {
     receiver.onData = (data) => {
       own.received += data.byteLength
       total.received += data.byteLength
-      if (own.received <= limits.helloBytesMax || encrypted.has(connection)) onData(data)
-      else connection.abort(new Error('says too much before it encrypts'))
+      if (encrypted.has(connection)) return onData(data)
+      if (own.received > limits.helloBytesMax) return connection.abort(new Error('says too much before it encrypts'))
+      own.greeting += Buffer.from(data.subarray()).toString('latin1')
+      onData(data)
     }
   }
   return own

@@ -34,21 +34,21 @@ export interface Card {
   time?: number
   /** How long the card is valid without renewal. A card with 0 announces that the peer has stopped. */
   ttlMs: number
-  /** Marks a long-lived card, and replaces `ttlMs`. Earlier releases reject a `ttlMs` above `limits.cardTtlMsMax`. */
+  /** Marks a long-lived card, and replaces `ttlMs`. */
   longTtlMs?: number
   maxAgeMs?: number
   maxBytes?: number
   /** The time at which the peer relaxed its retention. The peer may lack records from before that time. */
   relaxedAt?: number
-  /** Where the peer stores its data. Missing on the cards of versions without claims. */
-  storage?: 'memory' | 'disk'
+  /** Where the peer stores its data. */
+  storage: 'memory' | 'disk'
   /** The peer is about to stop, and is handing over its votes. */
   isLeaving?: true
   /** The peer runs in memory, and its join addresses lead, or may yet lead, to members with disks. */
   isJoining?: true
   /** Since this time, the peer's free space is below its watermark, so it may refuse records. */
   lowSince?: number
-  /** The start time of the process in ms, by its own clock. A change shows a restart. Missing in version 0.1.0. */
+  /** The start time of the process in ms, by its own clock. A change shows a restart. */
   run?: number
 }
 
@@ -178,20 +178,18 @@ function readCard(fields: MessageReader): Card {
     ...(fields.has(11) && { time: fields.int(11) }),
     ...(fields.has(12) && { relaxedAt: fields.int(12) }),
     ...(fields.has(13) && { name: openText(fields.bytes(13), limits.peerNameBytesMax) }),
-    ...(fields.has(14) && { storage: fields.int(14) === 1 ? 'memory' : 'disk' }),
+    storage: fields.int(14) === 1 ? 'memory' : 'disk',
     ...(fields.bool(15) && { isLeaving: true }),
     ...(fields.bool(20) && { isJoining: true }),
     ...(fields.has(19) && { lowSince: fields.int(19) }),
     ...(fields.has(16) && { run: fields.int(16) }),
     ...(fields.has(17) && { zone: openText(fields.bytes(17), limits.peerNameBytesMax) }),
-    // Shortened instead of rejected, because earlier releases forward the field without checking it.
     ...(fields.has(18) && { longTtlMs: Math.min(fields.int(18), limits.longCardTtlMsMax) }),
   }
   if (card.addresses.length > limits.addressesPerCardMax) throw new WireError('a card has too many addresses')
   if (card.version.length > versionBytesMax) throw new WireError('a card has too long a version')
   if (card.ttlMs > limits.cardTtlMsMax) throw new WireError('a card has too long a time to live')
-  // Unprintable texts are dropped, and the card is accepted. Earlier versions forward such cards, and rejecting a card
-  // would count as misbehaviour of the forwarding peer.
+  // Unprintable texts are dropped, and the card is accepted.
   card.addresses = card.addresses.filter((text) => printable.test(text))
   if (!printable.test(card.version)) card.version = ''
   if (!printable.test(card.name ?? '')) delete card.name
@@ -221,7 +219,7 @@ function encodeBody(card: Card, key: Uint8Array): Uint8Array {
   if (card.time !== undefined) out.int(11, card.time)
   if (card.relaxedAt !== undefined) out.int(12, card.relaxedAt)
   if (card.name !== undefined) out.text(13, card.name)
-  if (card.storage !== undefined) out.int(14, card.storage === 'memory' ? 1 : 2)
+  out.int(14, card.storage === 'memory' ? 1 : 2)
   if (card.isLeaving) out.bool(15, true)
   if (card.run !== undefined) out.int(16, card.run)
   if (card.zone !== undefined) out.text(17, card.zone)

@@ -211,7 +211,7 @@ export class OwnCard {
       run: this.#run,
       ...(name && { name }),
       ...(zone && { zone }),
-      ...(storage && { storage }),
+      storage,
       ...(this.#isLeaving && { isLeaving: true as const }),
       ...(this.#isJoining && { isJoining: true as const }),
       ...(this.#lowSince !== undefined && { lowSince: this.#lowSince }),

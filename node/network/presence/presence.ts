@@ -11,7 +11,7 @@ import { setBounded } from '../../base/wire/maps.ts'
 import { type Card, contentDiffers, openCard, openRenewal, peekCard, type SignedCard } from './card.ts'
 import { isLongLived, suspicionMsOf, validMsOf } from './lifetime.ts'
 import { type OnIssue, OwnCard, type OwnCardOptions } from './own-card.ts'
-import { knowsZones, type Placed, rankByHash } from './ranking.ts'
+import { type Placed, rankByHash } from './ranking.ts'
 import { RankingCache } from './ranking-cache.ts'
 
 export interface HeldCard {
@@ -64,8 +64,8 @@ export class Presence {
   readonly #forgotten = new Map<PeerId, Forgotten>()
   /** The time left for each suspected peer. Counted in sweeps, so that a pause of this process does not use it up. */
   readonly #suspected = new Map<PeerId, number>()
-  /** The number of rows that are not guests, and how many of those run an earlier release. */
-  readonly #members = { all: 0, earlier: 0 }
+  /** The number of rows that are not guests. */
+  #members = 0
   readonly #rankings = new RankingCache({
     all: () => [this.#id, ...this.#rows.keys()].flatMap((peer) => this.#placed(peer) ?? []),
     get: (peer) => this.#placed(peer),
@@ -83,7 +83,7 @@ export class Presence {
     this.#lookedAt = options.clock.now()
     this.#own = new OwnCard(options, {
       cards: () => this.size,
-      members: () => this.#members.all,
+      members: () => this.#members,
       isLarge: () => this.isLarge,
       ranksFirst: (topic) => this.keepersOf(topic, 1)[0] === this.#id,
       onLeaving: () => this.#invalidateRanking(this.#id),
@@ -117,9 +117,9 @@ export class Presence {
     return this.#rows.size
   }
 
-  /** Whether the mesh is large, and all of its members understand suspicions. */
+  /** Whether the mesh is large. */
   get isLarge(): boolean {
-    return this.#members.all > limits.smallMeshPeersMax && this.#members.earlier === 0
+    return this.#members > limits.smallMeshPeersMax
   }
 
   /** Whether the peer announced a clean shutdown and has not returned since. */
@@ -401,14 +401,11 @@ export class Presence {
 
   #count(row: Row | undefined, step: 1 | -1): void {
     if (row === undefined || !isRanked(row)) return
-    this.#members.all += step
-    if (!knowsZones(row.card)) this.#members.earlier += step
+    this.#members += step
   }
 
   #invalidateRanking(peer: PeerId): void {
-    // A single peer of an earlier release changes the order of all peers. See `knowsZones`.
-    if (this.#members.earlier > 0 || !knowsZones(this.self())) this.#rankings.clear()
-    else this.#rankings.onChange(peer)
+    this.#rankings.onChange(peer)
     this.#own.onRankingChanged()
   }
 

@@ -22,13 +22,12 @@ export function rankByHash(topic: TopicName, peers: readonly PeerId[]): PeerId[]
 export function rankReplicas(topic: TopicName, cards: readonly Placed[]): PeerId[] {
   const hasDisks = cards.some(({ storage }) => storage === 'disk')
   const tiers = Object.groupBy(cards, ({ storage }) => (hasDisks && storage === 'memory' ? 'last' : 'first'))
-  const usesZones = cards.every(knowsZones)
   return [tiers.first ?? [], tiers.last ?? []].flatMap((tier) => {
     const ranked = rankByHash(
       topic,
       tier.map(({ peer }) => peer),
     )
-    return usesZones ? spreadOverZones(ranked, tier) : ranked
+    return spreadOverZones(ranked, tier)
   })
 }
 
@@ -49,12 +48,4 @@ function spreadOverZones(ranked: PeerId[], cards: readonly Placed[]): PeerId[] {
     rounds[round].push(peer)
   }
   return rounds.flat()
-}
-
-/**
- * Peers of the earlier releases rank by the hash alone, and their cards have no `storage`. While such a peer runs, all
- * peers must use its order. Otherwise each peer could leave a topic to another peer, and replicas would be missing.
- */
-export function knowsZones({ zone, storage }: Placed): boolean {
-  return zone !== undefined || storage !== undefined
 }

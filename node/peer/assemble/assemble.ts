@@ -76,7 +76,6 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     },
   })
   onClose(() => membership.close())
-  const outdated = () => members.outdated()
   const mayHaveHadUsers = () => modules.damage.mayHaveHadUsers
   const users = new MeshUsers({
     registry: entries,
@@ -85,7 +84,6 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     view,
     tell,
     registryFetched,
-    outdated,
     mayHaveHadUsers,
   })
   onClose(() => users.close())

@@ -172,7 +172,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     policies,
     onDead: (...dead) => void deadLetters.send(...dead).catch(clock.tasks.reporting('move a dead letter', sendErrors)),
     runOf: (peer) => (peer === host.id ? presence.self().run : absences.runOf(peer)),
-    givesReceipts: (peer) => presence.card(peer)?.storage !== undefined,
+    isPresent: (peer) => presence.card(peer) !== undefined,
   })
   onClose(() => temporary.close())
   onClose(presence.onChange((peer) => absences.onCard(peer)))
@@ -249,7 +249,6 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     wallTime: () => clock.now(),
     isHere: (peer) => !members.isUnreachable(peer) && isHere(peer),
     isOnLog: (name) => logs.queues.has(name),
-    mayReserve: () => members.lacking('reservations').length === 0,
     reachesMajority: (name) => {
       const member = logs.queues.has(name) ? undefined : queues.memberOf(name)
       return member?.options.settings.quorum ? member.receipts.reachesMajority() : undefined

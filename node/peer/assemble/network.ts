@@ -193,7 +193,6 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     clock,
     random,
     isLarge: () => presence.isLarge,
-    isOutdated: (peer) => presence.card(peer) !== undefined && presence.card(peer)?.storage === undefined,
     onFirstLevel: () => assembly.modules?.topics.recheck(),
     links: () => friends.links(),
     *reporters() {

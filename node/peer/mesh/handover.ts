@@ -157,7 +157,7 @@ export class Handover {
 
   async #ask(peer: PeerId, topic: TopicName, heads: Heads): Promise<boolean> {
     const { calls, clock, members } = this.#options
-    if (members.cardOf(peer)?.storage === undefined) return false
+    if (members.cardOf(peer) === undefined) return false
     for (let from = 0; from === 0 || from < heads.length; from += headsMax) {
       const request = { topic, heads: heads.slice(from, from + headsMax) }
       if (!(await within(clock, limits.dialTimeoutMs, (signal) => calls.call(peer, holdsCalls, request, signal))))

@@ -190,8 +190,6 @@ export class Removal {
         refuse('it has the only replica of %. Start that peer, or force the removal and lose these records', lost)
       return
     }
-    if (this.#options.members.cardOf(id)?.storage === undefined)
-      refuse('its version cannot hand over its data. Stop the peer first, and then remove it')
     const hasHeir = others.some((other) => other.state === 'running' && (isInMemory || !other.isInMemory))
     if (!hasHeir && member.topics.length + votesOn.length > 0)
       refuse('no other running peer with a data directory can take %. Start another peer first', member.topics, votesOn)

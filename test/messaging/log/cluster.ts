@@ -245,7 +245,6 @@ export class Machine {
       me: this.id,
       creator: cluster.creator,
       hasKeyIndex: true,
-      readsBlocks: () => true,
       roundTripMs: () => 0,
       foundingVoters: () => [this.id],
       mayTransfer: () => true,

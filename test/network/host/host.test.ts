@@ -156,7 +156,7 @@ test('a peer whose machine has no quick AES agrees with others on the cipher tha
     [b, a],
   ] as const) {
     assert.is(await from.dial(to.addresses()[0] as string), to.id)
-    assert.is(from.connectionOf(to.id)?.encryption, '/noise')
+    assert.is(from.connectionOf(to.id)?.encryption, '/noise/v2')
     await echoed(from, to)
     await from.hangUp(to.id)
     await until(() => to.connected().length === 0)

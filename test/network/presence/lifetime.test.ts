@@ -2,7 +2,7 @@ import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { signingKeyOf } from '../../../node/base/wire/key.ts'
 import { type Card, openCard, signCard } from '../../../node/network/presence/card.ts'
-import { isLongLived, longRenewMsOf, renewMsOf, suspicionMsOf } from '../../../node/network/presence/lifetime.ts'
+import { isLongLived, longRenewMsOf, suspicionMsOf } from '../../../node/network/presence/lifetime.ts'
 import { Presence } from '../../../node/network/presence/presence.ts'
 import { Rng } from '../../../sim/world/random.ts'
 import { handClock } from '../../helper/clock.ts'
@@ -35,14 +35,6 @@ test('only a peer of a large mesh issues long-lived cards', () => {
 
 test('a large mesh renews about one card per second at any size', () => {
   for (const size of [100, 1_000, limits.cardsMax]) assert.ok(size / longRenewMsOf(size, size) < 1.2 / 1_000)
-})
-
-test('a member of an earlier release makes the peer return to ordinary cards', () => {
-  const { clock, presence, add } = meshOf(100)
-  add(101, {})
-  clock.pass(limits.cardSweepMs + renewMsOf(101))
-  assert.not(isLongLived(presence.self()))
-  assert.is(presence.self().ttlMs, 3 * renewMsOf(101))
 })
 
 test('a suspected card is dropped unless its peer replaces it, and an ordinary card cannot be suspected', () => {

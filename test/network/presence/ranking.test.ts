@@ -13,8 +13,8 @@ const byHash = (topic, cards) =>
     cards.map(({ peer }) => peer),
   )
 
-test('without zones, in one zone, and beside a peer of an earlier release, only the hash decides', () => {
-  for (const cards of [cardsIn('------'), cardsIn('aaaaaa'), [...cardsIn('aaabbc'), { peer: 'released' }]])
+test('without zones and in one zone, only the hash decides', () => {
+  for (const cards of [cardsIn('------'), cardsIn('aaaaaa')])
     for (const topic of topics) assert.equal(rankReplicas(topic, cards), byHash(topic, cards))
 })
 

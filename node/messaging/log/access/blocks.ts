@@ -14,7 +14,7 @@ import type { Ticket } from '../replica/turn-order.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { ProducerState } from '../state/producers.ts'
 import type { Turn } from '../transport/message.ts'
-import { type Appender, BlockRefused } from './appender.ts'
+import type { Appender } from './appender.ts'
 import { BlockPrefetch } from './block-prefetch.ts'
 import {
   type BlockQuery,
@@ -93,8 +93,6 @@ export class Blocks {
    * Rejects with `BlockRefused`, `TurnRefused`, or with the errors of `Log.append`.
    */
   async append(topic: TopicName, block: Uint8Array, timeoutMs: number, origin?: BlockOrigin): Promise<number> {
-    const leader = this.#logs.partition(topic)?.isLeading ? undefined : this.#logs.leaderOf(topic)
-    if (leader !== undefined && this.#logs.remotes?.isOutdated(leader)) throw new BlockRefused('old-voter')
     if (origin === undefined) return this.#append(topic, block, timeoutMs)
     return origin.turns.run(topic, {
       issue: () => this.issue(topic, Math.min(timeoutMs, limits.coordinatorCallMs)),

@@ -7,7 +7,6 @@ import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { invalidOption } from '../../../base/validate.ts'
 import { type CheckedLogOptions, checkKeySettings, logConflict } from '../access/settings.ts'
-import { peerOf } from '../consensus/replica-id.ts'
 import type { LogsOptions } from '../options.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import { founderOf, growthNameOf, type LogEntry, topicsOf } from './entries.ts'
@@ -79,14 +78,12 @@ export class Creation {
    * `log-partitions/ID/FROM` then tells all peers about the partitions from `FROM` on.
    */
   async #claimPartitions(log: LogEntry, partitions: number): Promise<LogEntry> {
-    const { entries, me, remotes } = this.#logs
+    const { entries, me } = this.#logs
     if (!Number.isInteger(partitions) || partitions < log.partitions || partitions > limits.logPartitionsMax)
       throw invalidOption(
         'partitions',
         `takes a whole number from ${log.partitions} to ${limits.logPartitionsMax}: partitions cannot be removed`,
       )
-    if (partitions > log.partitions && remotes?.alive().some((each) => remotes.isOutdated(peerOf(each))))
-      throw invalidOption('partitions', 'cannot change while a peer runs an earlier version: upgrade all peers first')
     for (let current = log; ; ) {
       if (current.partitions >= partitions) return current
       const name = growthNameOf(log.id, current.partitions)

@@ -23,8 +23,6 @@ export interface VoterChoiceOptions extends Pick<LogsOptions, 'members' | 'prese
 
 interface Needs {
   readonly replicas: number
-  /** If true, peers that cannot store blocks are not candidates. */
-  readonly hasBlocks?: boolean | undefined
   /** Set if the log stores a queue. */
   readonly queue?: object | undefined
   /** The peers on which an operator has placed the partition. */
@@ -43,7 +41,7 @@ export class VoterChoice {
   desiredVoters(
     topic: TopicName,
     voters: readonly ReplicaId[],
-    { replicas, hasBlocks, queue, placed }: Needs,
+    { replicas, queue, placed }: Needs,
   ): readonly ReplicaId[] {
     const { hasDisk, members, presence, me, remotes, isThere } = this.#options
     const all = [{ replica: me(), hasDisk }, ...(remotes()?.candidates() ?? [])]
@@ -53,8 +51,6 @@ export class VoterChoice {
       .filter(({ hasDisk }) => hasDisk || !members.disks.exist)
       .map(({ replica }) => replica)
       .filter((replica) => members.cardOf(peerOf(replica))?.role === 'peer')
-      .filter((replica) => !hasBlocks || !remotes()?.isOutdated(peerOf(replica)))
-      .filter((replica) => !queue || replica === me() || remotes()?.hasQueues(peerOf(replica)))
     const ranks = presence.ranked(topic, candidates.map(peerOf))
     const tierOf = (peer: PeerId) => (members.isLowOnDisk(peer) ? 2 : placed?.includes(peer) ? 0 : 1)
     const rankOf = (peer: PeerId) => tierOf(peer) * ranks.length + ranks.indexOf(peer)
@@ -84,11 +80,9 @@ export class VoterChoice {
 
   /** Returns the replicas of the placed peers, if all of them are fit to vote and are spread over the zones. */
   #placedVoters(view: VotersView<ReplicaId>, placed: readonly PeerId[]): readonly ReplicaId[] | undefined {
-    const { members, me, remotes, isThere, reach } = this.#options
+    const { members, isThere, reach } = this.#options
     const { voters, candidates } = view
-    // A leader of an earlier version would not follow the placement.
-    const mayJoin = (replica: ReplicaId) =>
-      !members.isLowOnDisk(peerOf(replica)) && (replica === me() || remotes()?.hasQueues(peerOf(replica)) === true)
+    const mayJoin = (replica: ReplicaId) => !members.isLowOnDisk(peerOf(replica))
     const chosen = placed.flatMap((peer) => {
       const replica = candidates.find((each) => peerOf(each) === peer)
       if (replica !== undefined) return (voters.includes(replica) ? isThere(replica) : mayJoin(replica)) ? replica : []
@@ -151,9 +145,8 @@ export class VoterChoice {
   isHandingOver({ voters, electors, leader, isLeading }: Partition, desired: readonly ReplicaId[]): boolean {
     const { members, me, isThere } = this.#options
     if ((!isLeading && !electors.includes(me())) || !isMajority(voters, isThere)) return false
-    // Do not wait if the leader runs an older version, because such a leader never replaces a departing voter. Older
-    // versions have no `storage` field in their presence cards.
-    if (leader !== undefined && members.cardOf(peerOf(leader))?.storage === undefined) return false
+    // A leader that is gone replaces no departing voter.
+    if (leader !== undefined && members.cardOf(peerOf(leader)) === undefined) return false
     if (!desired.some((voter) => isThere(voter) && members.departureOf(peerOf(voter)) === undefined)) return false
     const isOther = desired.length !== voters.length || desired.some((voter) => !voters.includes(voter))
     // If `desired` has exactly two replicas, the second replica is a standby that never becomes a voter. In that case,

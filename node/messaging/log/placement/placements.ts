@@ -3,7 +3,6 @@
  * leader follows it while its peers are fit to vote. See docs/internals/claims.md, "Rebalancing".
  */
 import { z } from 'zod'
-import { GrapevineError } from '../../../base/errors.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
 import { isLogTopic } from '../../../base/wire/topic.ts'
@@ -58,14 +57,6 @@ export class Placements {
     const placement = this.of(topic)
     if (placement === undefined || isSameSet(placement.to, voters) || placement.to.length < voters.length) return
     return placement.to.some((peer) => this.#options.members.departureOf(peer) === 'removed') ? undefined : placement
-  }
-
-  /** Throws `InvalidOption` while a member runs a version whose leaders would ignore a placement. */
-  checkVersions(): void {
-    const [peer] = this.#options.members.outdated()
-    if (peer === undefined) return
-    const message = `replicas cannot be moved while peer ${peer} runs an earlier version: upgrade or remove it first`
-    throw new GrapevineError('InvalidOption', message, { option: 'peer' })
   }
 
   /** Resolves when the connected peers have the placement. Rejects with `RegistryFull`. */

@@ -60,7 +60,6 @@ export class Rebalancer {
     const { dryRun, cancel, bytesPerSecond } = checkOptions(rebalanceOptions, options)
     const { placements } = this.#logs
     await this.#options.registryFetched()
-    if (!cancel) placements.checkVersions()
     const partitions = await this.#measureAll()
     const planned = cancel ? this.#stay(partitions) : this.#spread(partitions, bytesPerSecond)
     const store = async ({ partition: { topic }, placement }: Planned) => {

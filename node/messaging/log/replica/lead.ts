@@ -41,8 +41,7 @@ import { TurnOrder } from './turn-order.ts'
 
 type Item = Append['items'][number]
 
-export interface LeadOptions
-  extends Pick<PartitionOptions, 'stamp' | 'announce' | 'readsBlocks' | 'witnesses' | 'onSealed'> {
+export interface LeadOptions extends Pick<PartitionOptions, 'stamp' | 'announce' | 'witnesses' | 'onSealed'> {
   readonly stored: StoredChain
   readonly invariants: Invariants
   readonly isRecreated: boolean
@@ -298,18 +297,14 @@ export class Lead {
     const { number, record, turn } = item
     const isInTurn = this.#takeTurn(append, number, number)
     if (this.#answerIfKnown(append, item, onOutcomes)) return
-    const { stored, readsBlocks, isRecreated } = this.#options
-    const { voters, before, term } = this.#opening as Opening
+    const { stored, isRecreated } = this.#options
+    const { term } = this.#opening as Opening
     if (turn !== undefined && !this.turns.enter(term, turn.ticket, [turn.subject])) {
       this.confirm(() => onOutcomes([{ number, refusal: 'outdated' }]))
       return
     }
     const block = describeBlock(record.value, stored.hasKeyIndex)
-    const counted = [...voters, ...(this.isOpeningCommitted ? this.standbys : before)]
-    const verdict =
-      stored.hasBlocks || counted.every(readsBlocks)
-        ? (this.#checkEntry(block.header, isInTurn) ?? stored.producers.check(block.header, { isRecreated }))
-        : 'old-voter'
+    const verdict = this.#checkEntry(block.header, isInTurn) ?? stored.producers.check(block.header, { isRecreated })
     if (typeof verdict === 'number')
       this.#answer({ end: verdict + 1, outcome: { number, offset: verdict }, onOutcomes })
     // The refusal may be based on uncommitted blocks, or on the outdated log of a leader that has been replaced.

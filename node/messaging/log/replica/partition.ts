@@ -76,8 +76,6 @@ export interface PartitionOptions {
   hears?(replica: ReplicaId, other: ReplicaId): boolean | undefined
   /** Returns the longest measured round trip to any of the replicas. */
   roundTripMs(replicas: readonly ReplicaId[]): number
-  /** False if the replica is known to run a version that cannot store blocks. */
-  readsBlocks(replica: ReplicaId): boolean
   /** Whether the replica's peer is shutting down or is being removed from the cluster. */
   isLeaving(replica: ReplicaId): boolean
   /** Whether the replica's peer is below its disk's watermark. */

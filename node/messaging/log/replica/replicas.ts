@@ -249,13 +249,9 @@ export class Replicas {
         this.#logs.isThere(replica) && !(entry.queue && this.#options.friends.isUnreachable(peerOf(replica))),
       hears: (replica, other) => this.#logs.remotes?.hears(replica, other),
       roundTripMs: (replicas) => this.#logs.roundTripMs(replicas),
-      readsBlocks: (replica) => this.#logs.remotes?.isOutdated(peerOf(replica)) !== true,
       foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
       mayTransfer: (isPreferred) => (isPreferred || this.#logs.hooks.mayTransfer(topic)) && this.pacing.mayTransfer(),
-      // A leader of an earlier version would hand the partition back.
-      isPreferred: (replica) =>
-        this.#logs.placements.peersOf(topic)?.[0] === peerOf(replica) &&
-        (replica === this.#logs.me || this.#logs.remotes?.hasQueues(peerOf(replica)) === true),
+      isPreferred: (replica) => this.#logs.placements.peersOf(topic)?.[0] === peerOf(replica),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
       isLowOnDisk: (replica) => this.#options.members.isLowOnDisk(peerOf(replica)),
       isInternal: isInternal(entry),
@@ -320,9 +316,8 @@ export class Replicas {
 
   desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
     const [replicas, queue] = [this.#logs.copies.wanted(topic), this.#logs.entries.ofTopic(topic)?.queue]
-    const hasBlocks = this.partitions.get(topic)?.stored.hasBlocks
     const placed = this.#logs.placements.peersOf(topic)
-    return this.#voterChoice.desiredVoters(topic, voters, { replicas, hasBlocks, queue, placed })
+    return this.#voterChoice.desiredVoters(topic, voters, { replicas, queue, placed })
   }
 
   /** Fetches missing batches from friends. Resolves when that is done, or after a short timeout. */

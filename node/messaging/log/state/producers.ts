@@ -15,8 +15,6 @@ export const blockRefusals = [
   'out-of-order',
   /** The block's transaction has ended, or the block is outside the producer's open transaction. */
   'transaction-state',
-  /** A voter runs a version that cannot store blocks. */
-  'old-voter',
   /** The partition already has the Pulsar entry, or a later entry of the same producer. */
   'duplicate',
 ] as const

@@ -140,11 +140,9 @@ export interface Beat {
   readonly type: 'beat'
   readonly folder: string
   readonly hasDisk: boolean
-  /** Whether the sender's version stores blocks and answers calls. */
-  readonly readsBlocks?: boolean
-  /** The start time of the sender's process. Only a version that has queues on logs sends it. */
+  /** The start time of the sender's process. */
   readonly run?: number
-  /** The checksums of the ids of the peers that the sender hears, as u32. Missing before version 0.4.0. */
+  /** The checksums of the ids of the peers that the sender hears, as u32. */
   readonly heard?: Uint8Array
 }
 
@@ -189,7 +187,6 @@ export function encodePiece({ bytes, isLast }: Piece): Uint8Array {
 export function encodeLogFrame(frame: Exclude<LogFrame, Piece>): Uint8Array {
   if (frame.type === 'beat') {
     const beat = new MessageWriter().text(1, frame.folder).bool(2, frame.hasDisk)
-    if (frame.readsBlocks) beat.bool(3, true)
     if (frame.run !== undefined) beat.int(4, frame.run)
     if (frame.heard !== undefined) beat.bytes(5, frame.heard)
     return new MessageWriter().bytes(kinds.beat, beat.finish()).finish()
@@ -278,7 +275,6 @@ export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
       type: 'beat',
       folder,
       hasDisk: beat.bool(2),
-      ...(beat.bool(3) && { readsBlocks: true }),
       ...(beat.has(4) && { run: beat.int(4) }),
       ...(beat.has(5) && { heard: new Uint8Array(beat.bytes(5)) }),
     }
@@ -458,7 +454,7 @@ function decodeOutcome(bytes: Uint8Array): AppendOutcome {
   const m = new MessageReader(bytes)
   const number = m.int(1)
   if (m.has(9)) return { number, closure: closures[m.int(9) - 1] ?? 'backlog' }
-  if (m.has(4)) return { number, refusal: refusals[m.int(4)] ?? 'old-voter' }
+  if (m.has(4)) return { number, refusal: refusals[m.int(4)] ?? 'outdated' }
   if (!m.has(3)) return { number, offset: m.int(2) }
   const code = m.int(3)
   return { number, conflict: code === nothing ? null : code - firstOffset }

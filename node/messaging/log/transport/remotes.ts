@@ -172,18 +172,7 @@ export class Remotes {
     return candidates
   }
 
-  /** Whether the peer is known to run a version that cannot store blocks. */
-  isOutdated(peer: PeerId): boolean {
-    const beat = this.#remotes.get(peer)?.beat
-    return beat !== undefined && beat.readsBlocks !== true
-  }
-
-  /** Whether the peer's version has queues on logs. A peer that stores no partition says so only once. */
-  hasQueues(peer: PeerId): boolean {
-    return this.#identified(peer)?.beat?.run !== undefined
-  }
-
-  /** Returns the start time of a live peer whose version has queues on logs. A failed dial ends its time to return. */
+  /** Returns the start time of a live peer . A failed dial ends its time to return. */
   runOf(peer: PeerId): number | undefined {
     if (this.#options.isUnreachable(peer)) return undefined
     const { replica, beat } = this.#identified(peer) ?? {}
@@ -205,7 +194,7 @@ export class Remotes {
 
   #sendHeartbeat(link: Link, heard?: Uint8Array): void {
     const { folder, hasDisk, run } = this.#options
-    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, readsBlocks: true, run, heard }))
+    link.send(encodeLogFrame({ type: 'beat', folder, hasDisk, run, heard }))
   }
 
   #onOpen(link: Link): void {

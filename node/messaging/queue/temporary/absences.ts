@@ -42,7 +42,7 @@ export class Absences {
 
   /**
    * Returns the number that identifies the peer's current process. The number changes with each restart. Returns
-   * undefined if the peer is gone or runs version 0.1.0.
+   * undefined if the peer is gone .
    */
   runOf(peer: PeerId): number | undefined {
     return this.#options.cardOf(peer)?.run ?? this.#runs.get(peer)

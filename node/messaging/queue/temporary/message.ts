@@ -6,8 +6,8 @@
  * - `targets` lists the receiving peer's queues and bindings to which the payload `value` is delivered.
  * - `except` lists bindings whose queues already have the message, which has been routed again.
  * - `expiresMs` is the time to live of the message. If it is absent or 0, the message does not expire.
- * - If `run` and `number` are set, the receiver confirms the message with a receipt. Version 0.1.0 sends no receipts.
- * - `about` holds a request or a reply as JSON (see below). Version 0.1.0 ignores the parts marked "Added after 0.1.0".
+ * - If `run` and `number` are set, the receiver confirms the message with a receipt.
+ * - `about` holds a request or a reply as JSON (see below).
  */
 import { z } from 'zod'
 import { propertyTypes, type TypedBindOptions } from '../../../base/message/properties.ts'
@@ -20,7 +20,7 @@ const queue = z.string().max(2_048)
 const whole = z.int().min(0)
 /**
  * A number that identifies the requesting peer's process, and changes with each restart. The peer's presence card has
- * the same number. Added after 0.1.0.
+ * the same number.
  */
 const run = whole.optional()
 
@@ -35,11 +35,9 @@ const request = z.discriminatedUnion('do', [
     queue,
     credit: whole,
     priority: z.number(),
-    // Added after 0.1.0. If this field is present, the host replies to the request. The reply is `done` if the consumer
-    // is accepted, and `failed` otherwise.
+    // The host replies to the request. The reply is `done` if the consumer is accepted, and `failed` otherwise.
     isExclusive: z.boolean().optional(),
     run,
-    // Added after 98695bed. A host that applies the selector says so with `isSelecting` in its reply.
     selector: z.string().optional(),
   }),
   // Added after 98695bed. The host sends a `record` reply for each message of one page, beginning with the message
@@ -58,10 +56,8 @@ const request = z.discriminatedUnion('do', [
     id,
     how: z.enum(['ack', 'nack', 'reject']),
     numbers: z.array(whole),
-    // Added after 0.1.0.
     isUnused: z.boolean().optional(),
   }),
-  // Added after 0.1.0.
   z.object({ do: z.literal('credit'), id, credit: whole }),
   z.object({ do: z.literal('touch'), id, queue }),
   z.object({ do: z.enum(['take', 'count', 'purge', 'delete']), id, queue, run }),
@@ -71,7 +67,6 @@ const request = z.discriminatedUnion('do', [
     queue,
     exchange: z.string(),
     options: z.record(z.string(), z.unknown()).transform((options) => options as TypedBindOptions),
-    // Added after 0.1.0.
     types: z.record(z.string(), z.enum(propertyTypes)).optional(),
     label: z.string().optional(),
   }),
@@ -88,7 +83,6 @@ const reply = z.discriminatedUnion('re', [
     count: whole.optional(),
     counts: counts.optional(),
     about: z.string().optional(),
-    isSelecting: z.boolean().optional(),
     until: whole.optional(),
   }),
   z.object({ re: z.literal('failed'), id, reason: z.string() }),

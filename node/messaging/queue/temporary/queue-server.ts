@@ -142,8 +142,7 @@ export class QueueServer {
         if (!isAdmitted) {
           this.#holders.delete(id)
           this.#options.reply(peer, { re: 'failed', id, reason: 'the queue is in exclusive use' })
-        } else if (isExclusive !== undefined)
-          this.#options.reply(peer, { re: 'done', id, isSelecting: selector && true })
+        } else this.#options.reply(peer, { re: 'done', id })
       },
     })
   }

@@ -47,11 +47,8 @@ export interface TemporaryQueuesOptions
    * this peer itself.
    */
   runOf(peer: PeerId): number | undefined
-  /**
-   * Whether the peer will confirm our messages with receipts. False for an absent peer, and for a peer of version
-   * 0.1.0.
-   */
-  givesReceipts(peer: PeerId): boolean
+  /** Whether the peer has a presence card. Only such a peer confirms our messages with receipts. */
+  isPresent(peer: PeerId): boolean
 }
 
 export interface TemporaryOptions {
@@ -192,9 +189,8 @@ export class TemporaryQueues {
     }
     const isDeleted = () => this.#placeOf(name)?.target !== place.target
     const request = (about: QueueRequest) => this.#sendControl(peer, about)
-    const admitsConsumers = this.#options.givesReceipts(peer)
     const run = runOf(me)
-    return new RemoteQueue({ ...place, name, admitsConsumers, run, clock, random, isDeleted, listen, request })
+    return new RemoteQueue({ ...place, name, run, clock, random, isDeleted, listen, request })
   }
 
   /** Lists the names of the temporary queues in the cluster. Generated names are listed only for this peer's queues. */
@@ -249,7 +245,7 @@ export class TemporaryQueues {
     value: Uint8Array,
     { headers = {}, expiresMs, except, ...options }: SendingOptions,
   ): Promise<{ copies: number; isTaken: boolean }> {
-    const awaited = options.confirm !== 0 && this.#options.givesReceipts(peer) ? this.#receipts.expect(peer) : undefined
+    const awaited = options.confirm !== 0 && this.#options.isPresent(peer) ? this.#receipts.expect(peer) : undefined
     if (awaited !== undefined) this.#transport.open()
     const message = { targets, except, value, headers, expiresMs, receipt: awaited?.request }
     const [copies, isTaken = true] = await Promise.all([this.#transport.send(peer, message, options), awaited?.isTaken])
@@ -265,7 +261,7 @@ export class TemporaryQueues {
    * stop waiting for its receipts.
    */
   onCard(peer: PeerId): void {
-    if (!this.#options.givesReceipts(peer)) this.#receipts.giveUpOn((each) => each === peer)
+    if (!this.#options.isPresent(peer)) this.#receipts.giveUpOn((each) => each === peer)
   }
 
   /** Call this when a peer has joined or left the cluster. */

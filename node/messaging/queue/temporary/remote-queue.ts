@@ -19,8 +19,6 @@ export interface RemoteQueueParts extends Pick<TemporaryQueueParts, 'name' | 'ab
   peer: PeerId
   /** The id by which the other peer knows the queue. */
   target: string
-  /** Whether the other peer replies to a `consume` request. A 0.1.0 peer admits every consumer without a reply. */
-  admitsConsumers: boolean
   /** A number that changes each time this peer restarts. We send it to the other peer with our requests for records. */
   run: number | undefined
   random: Random
@@ -49,20 +47,14 @@ export class RemoteQueue implements SharedQueue {
   }
 
   consume(consumer: TemporaryConsumer): () => void {
-    const { request, listen, target, admitsConsumers, run } = this.#parts
+    const { request, listen, target, run } = this.#parts
     const { priority = 0, isExclusive = false, selector } = consumer
-    if (selector !== undefined && !admitsConsumers) {
-      consumer.onQueueGone?.()
-      return () => undefined
-    }
     const id = this.#newId()
     const remote = new RemoteConsumer(consumer, id, this.#parts)
     this.#consumers.add(remote)
     const forget = listen(id, (reply, message) => {
       if (reply.re === 'record') return remote.onRecord(reply, message)
-      if (reply.re === 'done' && (selector === undefined || reply.isSelecting)) return consumer.onAdmitted?.(true)
-      // An older peer has ignored the selector, so the consumer must not get its records.
-      if (reply.re === 'done') request({ do: 'end', id })
+      if (reply.re === 'done') return consumer.onAdmitted?.(true)
       forget()
       this.#consumers.delete(remote)
       remote.end()
@@ -79,7 +71,6 @@ export class RemoteQueue implements SharedQueue {
       run,
       selector: selector?.text,
     })
-    if (!admitsConsumers) consumer.onAdmitted?.(true)
     return () => {
       if (!this.#consumers.delete(remote)) return
       forget()
@@ -290,18 +281,13 @@ class RemoteConsumer {
     this.#sentCredit = this.credit
   }
 
-  /**
-   * The maximum number of unsettled records that the other peer may send to this consumer. If the other peer runs
-   * version 0.1.0, the credit is at least 1. That version ignores credit updates, so after an initial credit of 0 it
-   * would never send a record.
-   */
+  /** The maximum number of unsettled records that the other peer may send to this consumer. */
   get credit(): number {
-    const least = this.#parts.admitsConsumers ? 0 : 1
     // Limit the credit, so that we prefetch at most `temporaryCreditMax` records beyond those that the consumer is
     // processing. Round the limit to large steps, because each change of credit costs a message to the other peer.
     const step = limits.temporaryCreditMax / 2
     const most = limits.temporaryCreditMax + Math.floor(this.#unsettled / step) * step
-    return Math.max(least, Math.min(this.#consumer.credit ?? most, most))
+    return Math.max(0, Math.min(this.#consumer.credit ?? most, most))
   }
 
   onRecord(delivery: { number: number; attempt: number }, message: TemporaryMessage): void {
@@ -322,7 +308,7 @@ class RemoteConsumer {
       this.#unsettled++
       this.#consumer.onRecord(record)
     }
-    if (this.#parts.admitsConsumers) this.#sendCredit()
+    this.#sendCredit()
     this.#isDelivering = false
   }
 
