@@ -98,7 +98,7 @@ export interface PeerStatus {
   /** The addresses at which this peer accepts the links of sites. Missing without the option `linkListen`. */
   linkAddresses?: string[]
   data: string | null
-  /** `secret` if the cluster has a secret, and `open` otherwise. The secret itself is never reported. */
+  /** `secret` if the user chose the cluster secret, `account` if the account's secret is used, and `open` for none. */
   mesh: string
   since: number
   /**
@@ -282,6 +282,8 @@ export type PeerEvent =
    * the same peer, and duplicate each other's work.
    */
   | { type: 'identity-shared'; time: number }
+  /** A peer of this account holds the data of a separate cluster, so discovery does not connect the two. */
+  | { type: 'cluster-apart'; peer: string; reason: string; time: number }
   /** The data directory has lost its private key, or the key has changed, so this peer has a new id. */
   | { type: 'identity-new'; time: number }
   /** This peer was removed from the cluster and has handed over its data. The peer closes itself after this event. */
