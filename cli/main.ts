@@ -3,6 +3,7 @@
 import fs from 'node:fs'
 import module from 'node:module'
 import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 
 const usualModules = ['assert', 'child_process', 'crypto', 'fs/promises', 'https', 'readline', 'tty', 'zlib']
@@ -39,20 +40,30 @@ if (major < 22 || (major === 22 && minor < 18)) {
 async function start(): Promise<void> {
   if (process.argv[2] === 'up') (await import('./process/young-generation.ts')).holdYoungGeneration()
   // The cache halves the CPU time of a start. It is valid for one set of V8 flags, so `up` has its own.
-  if (hasRoomForCache()) module.enableCompileCache()
+  const cache = cacheFolder()
+  if (cache !== undefined) module.enableCompileCache(cache)
   await (await import('./program.ts')).run(process.argv.slice(2))
 }
 
 /**
+ * Returns a private directory, because another account that can write to the cache can run its code in this process.
+ *
  * The cache takes about 20 MB, often on the disk of the data directory. It must not block publishers there, so it needs
  * twice the largest default watermark. `limits` is not imported, because it would be loaded without the cache.
  */
-function hasRoomForCache(): boolean {
+function cacheFolder(): string | undefined {
   try {
     const { bavail, bsize, frsize = bsize } = fs.statfsSync(tmpdir())
-    return bavail * frsize >= 512 * 2 ** 20
+    if (bavail * frsize < 512 * 2 ** 20) return undefined
+    // Windows has no user ids, but gives each user a separate temporary directory.
+    const user = process.getuid?.()
+    const folder = join(tmpdir(), `grapevine-compile-cache-${user ?? 'user'}`)
+    fs.mkdirSync(folder, { recursive: true, mode: 0o700 })
+    const found = fs.lstatSync(folder)
+    const isPrivate = user === undefined || (found.isDirectory() && found.uid === user && (found.mode & 0o077) === 0)
+    return isPrivate ? folder : undefined
   } catch {
     // Without a temporary directory, the command only starts more slowly.
-    return false
+    return undefined
   }
 }

@@ -1,4 +1,5 @@
 /** Output to stdout and stderr. Control characters are escaped on a terminal, because other peers choose the text. */
+import { fchmodSync, fstatSync } from 'node:fs'
 import { styleText } from 'node:util'
 
 export { commandText, shellWord } from '../node/base/wire/shell.ts'
@@ -22,6 +23,12 @@ export function showsProgress(): boolean {
 /** Prints a progress message on stderr, unless `--quiet` is given. Use `tell` for problems and results. */
 export function note(line: string): void {
   if (!isQuiet) tell(line)
+}
+
+/** Call this before printing secrets. A shell creates the target of `>` with the umask, which lets others read it. */
+export function closeOutputFile(): void {
+  const output = fstatSync(1)
+  if (output.isFile() && output.uid === process.getuid?.()) fchmodSync(1, output.mode & 0o700)
 }
 
 export function tell(line: string): void {

@@ -10,6 +10,7 @@ import { limits } from './base/limits.ts'
 import type { Ports, StateLevel, Timers } from './base/ports.ts'
 import { expecting, isSystemError } from './base/tasks.ts'
 import type { Peer } from './base/types.ts'
+import { accountSecret, newSecret } from './cluster/secret/account.ts'
 import { isLoopback } from './network/host/address.ts'
 import { DnsDiscovery } from './network/host/dns-discovery.ts'
 import { allowedMemoryBytes, collectGarbage, heapMemory, usedMemoryBytes } from './network/host/memory.ts'
@@ -29,15 +30,15 @@ import { Metrics } from './peer/metrics/metrics.ts'
 import { type CheckedOptions, checkPeerOptions, type PeerOptions } from './peer/options.ts'
 import { startPeer } from './peer/peer.ts'
 import { systemDisk } from './storage/store/disk.ts'
-import { explainStartError, realFolder } from './storage/store/folder-access.ts'
+import { closeFolder, explainStartError, realFolder } from './storage/store/folder-access.ts'
 import { memoryDisk } from './storage/store/memory.ts'
-import { claimFolder } from './storage/store/mesh.ts'
+import { adoptedSecretIn, claimFolder } from './storage/store/mesh.ts'
 import { openState } from './storage/store/state.ts'
 
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
-  const asked = checkPeerOptions(options)
+  const asked = checkPeerOptions(options, process.env.GRAPEVINE_MESH)
   const data = asked.data === null ? null : await realFolder(asked.data)
-  const checked = { ...asked, data, name: asked.name ?? machineName() }
+  const checked = { ...asked, ...(await secretsOf(asked, data)), data, name: asked.name ?? machineName() }
   const metrics = new Metrics(stopwatch)
   const tracing = checked.tracing ? await import('./peer/tracing/tracing.ts') : undefined
   const lan = checked.discover && !checked.listen.every(isLoopback) && (await import('./network/host/mdns.ts'))
@@ -69,8 +70,8 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     options: checked,
     ports,
     onInvited: (mesh) => claim(checked, mesh),
-    discovery: (host, mesh) => [
-      ...(checked.discover ? [new Rendezvous(mesh, systemClock)] : []),
+    discovery: (host, mesh, separation) => [
+      ...(checked.discover ? [new Rendezvous(mesh, systemClock, { separation })] : []),
       ...(lan ? [new lan.MdnsDiscovery(mesh, host)] : []),
       ...checked.names.map((name) => new DnsDiscovery(name, host, systemClock, addressesOf)),
     ],
@@ -80,11 +81,28 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   return tracing ? tracing.traced(peer) : peer
 }
 
+/** A peer that is given no secret uses that of its data directory, else that of its account, else one of its own. */
+async function secretsOf(
+  { mesh, invitation, open, changeMesh }: CheckedOptions,
+  data: string | null,
+): Promise<Pick<CheckedOptions, 'mesh' | 'defaultSecret'>> {
+  const adopted = data === null || changeMesh ? undefined : await adoptedSecretIn(data)
+  // An invite can bring the account's secret.
+  if (mesh !== '' || invitation !== undefined || open)
+    return { mesh, defaultSecret: adopted ?? (await accountSecret().catch(expecting('FolderInvalid'))) }
+  // In a new container, the directory's secret becomes the account's, so that applications there find this peer.
+  if (adopted !== undefined) await accountSecret(adopted).catch(expecting('FolderInvalid'))
+  const fresh = newSecret()
+  const secret = adopted ?? (await accountSecret(fresh)) ?? fresh
+  return { mesh: secret, defaultSecret: secret }
+}
+
 /**
  * Opens the state database, and checks that the data directory may be used in this cluster. The check runs before the
  * peer reads any records or connects to any other peer.
  */
 async function openClaimed(options: CheckedOptions): Promise<StateLevel> {
+  if (options.data !== null) await closeFolder(options.data)
   const state = await openState(options.data, systemClock)
   try {
     // A peer that has only an invite with a ticket learns its cluster later, and runs the check then.
@@ -96,9 +114,10 @@ async function openClaimed(options: CheckedOptions): Promise<StateLevel> {
   }
 }
 
-async function claim({ data, changeMesh }: CheckedOptions, mesh: string): Promise<void> {
+async function claim({ data, changeMesh: mayChange, defaultSecret }: CheckedOptions, mesh: string): Promise<void> {
   if (data === null) return
-  await claimFolder({ folder: data, disk: systemDisk(data), random: systemRandom, mesh, mayChange: changeMesh })
+  const isDefault = mesh === defaultSecret
+  await claimFolder({ folder: data, disk: systemDisk(data), random: systemRandom, mesh, isDefault, mayChange })
 }
 
 /** Creates a peer that uses the given clock, disk and network, for the simulator. Automatic discovery is off. */

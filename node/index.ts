@@ -39,8 +39,9 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 }
 
 /**
- * Connects to a peer that runs in another process, on any machine. Without `api`, it uses GRAPEVINE_API and
- * GRAPEVINE_TOKEN, which `grapevine dev` exports. Rejects with `ApiFailed` if the peer refuses the connection or does
+ * Connects to a peer that runs in another process, on any machine. Like the command, it reads GRAPEVINE_API,
+ * GRAPEVINE_DATA, GRAPEVINE_TOKEN, GRAPEVINE_PASSWORD and GRAPEVINE_CA for the options that are missing.
+ * Rejects with `ApiFailed` if the peer refuses the connection or does
  * not respond within 5 seconds. Also rejects with `InvalidOption`.
  */
 export async function connectPeer(options: Partial<ConnectOptions> | LoginOptions = {}): Promise<Peer> {

@@ -4,7 +4,7 @@ import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { readDefinitions } from '../definitions.ts'
 import { printImported } from '../exchange/definitions.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
-import { countOf, note, table, write, writeJson } from '../output.ts'
+import { closeOutputFile, countOf, note, table, write, writeJson } from '../output.ts'
 
 export function addApply(program: Command): void {
   const command = program
@@ -23,6 +23,7 @@ export function addExport(program: Command): void {
     )
   addPlaceOptions(command).action(async (options: PlaceOptions) => {
     const definitions = await withPeer(options, ({ peer }) => definitionsOf(peer))
+    closeOutputFile()
     if (options.json) await writeJson(definitions)
     else await write((await import('yaml')).stringify(definitions, { lineWidth: 0, aliasDuplicateObjects: false }))
   })

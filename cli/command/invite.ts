@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { period } from '../options/argument.ts'
 import { apiDescription } from '../options/shared-options.ts'
-import { write, writeJson } from '../output.ts'
+import { closeOutputFile, write, writeJson } from '../output.ts'
 import { createInvite, type InviteOptions } from '../peer/invite.ts'
 
 export function addInvite(program: Command): void {
@@ -26,5 +26,6 @@ export function addInvite(program: Command): void {
 
 async function printInvite(options: InviteOptions): Promise<void> {
   const { invite, addresses, expiresAt } = await createInvite(options)
+  closeOutputFile()
   await (options.json ? writeJson({ invite, addresses, expiresAt }) : write(`${invite}\n`))
 }

@@ -3,14 +3,15 @@
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import type { Noun } from '../noun/noun.ts'
 import { each } from '../options/argument.ts'
-import { countOf, note, peerText, table, write, writeJson } from '../output.ts'
+import { closeOutputFile, countOf, note, peerText, table, write, writeJson } from '../output.ts'
 
 export const secret: Noun = {
   name: 'secret',
   description: 'Replace the cluster secret while the cluster keeps running, for example to lock out a lost machine.',
   verbs: {
     show: {
-      description: 'Print the cluster secret that the last rotation created. A new peer takes the secret in --mesh.',
+      description:
+        "Print the cluster secret, if it is an account's or a rotation created it. A new peer takes the secret in GRAPEVINE_MESH.",
       define: (command) => command.action(show),
     },
     rotate: {
@@ -26,9 +27,10 @@ export const secret: Noun = {
 
 async function show(options: PlaceOptions): Promise<void> {
   const status = await withPeer(options, ({ peer }) => peer.secret.status())
+  closeOutputFile()
   if (options.json) return writeJson(status)
   if (status.secret !== undefined) return write(`${status.secret}\n`)
-  note('The cluster secret has never been rotated. This command prints only a rotated secret.')
+  note('The cluster secret has never been rotated. This command does not print a secret that you chose.')
   process.exitCode = 1
 }
 

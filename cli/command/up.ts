@@ -37,6 +37,11 @@ const storingReasons = {
   keeper: 'as one of its replicas',
   stored: 'because it is already in the data directory',
 }
+const admitted: Record<string, string> = {
+  secret: 'only peers with the same secret',
+  account: 'only peers of this account, and invited peers',
+  open: 'open to all peers without a secret',
+}
 
 interface Ready {
   id: string
@@ -266,7 +271,7 @@ function greet(
   for (const address of addresses) note(`  at      ${address}`)
   for (const address of linkAddresses) note(`  links   ${address}`)
   note(`  data    ${data ?? 'in memory only'}`)
-  note(`  cluster ${mesh === 'secret' ? 'only peers with the same secret' : 'open to all peers without a secret'}`)
+  note(`  cluster ${admitted[mesh]}`)
   note(`  api     ${api}`)
   note(`  console ${paint('cyan', page)}`)
   if (remote !== undefined) note(`  remote  ${remote}`)

@@ -1,6 +1,5 @@
 /** Opens the local API with the token and port of the previous run, so that clients can reconnect after a restart. */
 
-import { validateHeaderValue } from 'node:http'
 import { type Gateway, GrapevineError, type Peer, startGateway } from '../../node/index.ts'
 import type { ListenerOptions } from '../../node/serve.ts'
 import { lastApiIn, tokenIn } from './folder.ts'
@@ -33,11 +32,9 @@ export async function openApi(
   return again || startGateway(options)
 }
 
-/** Rejects if damage has left a token that no client could send. */
+/** Returns only a whole token of the kind that a peer makes, because a damaged or shortened one may be easy to guess. */
 async function usableTokenIn(folder: string): Promise<string | undefined> {
-  const token = await tokenIn(folder)
-  validateHeaderValue('authorization', token ?? '')
-  return token
+  return /^[\da-f]{64}$/.exec((await tokenIn(folder)) ?? '')?.[0]
 }
 
 /** Returns the token for the log, or a placeholder if the user has chosen it or if it works from other machines. */

@@ -3,16 +3,16 @@
  * stop, so that the next start can reuse them.
  */
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
 import { isNoSpace } from '../../node/base/tasks.ts'
+import { accountFolder } from '../../node/cluster/secret/account.ts'
 import { GrapevineError } from '../../node/index.ts'
 import { shellWord, tell, tellIfUnexpected } from '../output.ts'
 
 const currentFile = 'peer.json'
-/** A clean shutdown renames `peer.json` to this. Older versions ignore files that begin with a dot. */
+/** A clean shutdown renames `peer.json` to this. */
 const endedFile = '.last-peer.json'
 
 const shape = z.object({ pid: z.int().positive(), api: z.string().min(1) })
@@ -22,17 +22,10 @@ const shape = z.object({ pid: z.int().positive(), api: z.string().min(1) })
  * directory.
  */
 export function defaultFolder(): string {
-  return join(process.env.XDG_DATA_HOME || join(home(), '.local', 'share'), 'grapevine', 'default')
-}
-
-function home(): string {
-  try {
-    return homedir()
-  } catch (cause) {
-    // In a container, the user may be a numeric id without an account.
-    const sentence = 'this user has no home directory: give a data directory with --data, or set XDG_DATA_HOME'
-    throw new GrapevineError('InvalidOption', sentence, { option: 'data' }, cause)
-  }
+  const folder = accountFolder()
+  if (folder !== undefined) return join(folder, 'default')
+  const sentence = 'this user has no home directory: give a data directory with --data, or set XDG_DATA_HOME'
+  throw new GrapevineError('InvalidOption', sentence, { option: 'data' })
 }
 
 export function upIn(folder: string | undefined): string {
@@ -113,7 +106,7 @@ async function hasRoomFor(folder: string, announcement: Announcement): Promise<b
 }
 
 async function writeAll(folder: string, { api, token, id, addresses, mesh }: Announcement): Promise<void> {
-  await mkdir(folder, { recursive: true })
+  await mkdir(folder, { recursive: true, mode: 0o700 })
   await writeWhole(join(folder, 'token'), token)
   if (mesh) await writeWhole(join(folder, 'mesh'), mesh)
   else await rm(join(folder, 'mesh'), { force: true })

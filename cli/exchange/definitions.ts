@@ -3,10 +3,11 @@ import { type Applied, GrapevineError } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { parseExactly, trailingCommaIn } from '../input/document.ts'
 import { readTextFile } from '../input/text.ts'
-import { countOf, note, table, write, writeJson } from '../output.ts'
+import { closeOutputFile, countOf, note, table, write, writeJson } from '../output.ts'
 
 export async function exportAll(options: PlaceOptions): Promise<void> {
   const { exportDefinitions } = await import('../../node/amqp.ts')
+  closeOutputFile()
   await writeJson(await withPeer(options, ({ peer }) => exportDefinitions({ peer })))
 }
 

@@ -62,8 +62,14 @@ export function networkOptions(): Option[] {
       '--join <addr>',
       'a peer to join, given as a multiaddr (see --listen), an invite or dns:NAME[:PORT] (repeatable)',
     ).argParser(each),
-    new Option('--mesh <secret>', 'the cluster secret, which all peers of the cluster share').env('GRAPEVINE_MESH'),
-    new Option('--open', 'allow listening on addresses other than loopback without a cluster secret'),
+    new Option(
+      '--mesh <secret>',
+      "the cluster secret, which all peers of the cluster share. Set it in the variable, because other accounts can see a command line (default: this account's secret)",
+    ).env('GRAPEVINE_MESH'),
+    new Option(
+      '--open',
+      'use no cluster secret unless one is given, and allow listening beyond loopback. Anybody who reaches the port can join',
+    ),
     new Option('--no-discovery', 'do not search for peers automatically, and connect only through --join'),
   ]
 }

@@ -1,5 +1,5 @@
 /** Builds an invite to the cluster of the running peer, for `grapevine invite` and `grapevine peer create`. */
-import { encodeInvite, GrapevineError, isError, type Peer, type PeerStatus } from '../../node/index.ts'
+import { encodeInvite, GrapevineError, type Peer, type PeerStatus } from '../../node/index.ts'
 import { defaultFolder, secretIn, upIn } from '../connect/folder.ts'
 import { connectedPeer, type PlaceOptions } from '../connect/open.ts'
 import { note } from '../output.ts'
@@ -42,31 +42,21 @@ async function inviteOf(peer: Peer, { mesh, expires, once }: InviteOptions): Pro
     explainLimits(status, isOnNetwork)
     return { ...issued, hasSecret: true, isOnNetwork }
   }
-  const secret = (await rotatedSecretOf(peer)) ?? (await secretOf(status, mesh))
+  const secret = (await peer.secret.status()).secret ?? (await secretOf(status, mesh))
   explainLimits(status, isOnNetwork)
   const addresses = isOnNetwork ? outside : status.addresses
   return { invite: encodeInvite({ addresses, secret }), addresses, hasSecret: secret !== '', isOnNetwork }
 }
 
 function explainLimits({ data, mesh, reachability }: PeerStatus, isOnNetwork: boolean): void {
-  if (mesh === 'open') note('This peer was started without a cluster secret, so the invite contains no secret.')
-  // A data directory that was used without a secret accepts a secret only with `--change-mesh`.
-  const change = mesh === 'open' && data !== null ? '--change-mesh, ' : ''
+  if (mesh === 'open')
+    note('This peer was started with --open, so the invite contains no secret, and the new peer needs --open too.')
+  // A data directory that was never given a secret accepts one only with `--change-mesh`.
+  const change = mesh !== 'secret' && data !== null ? '--change-mesh, ' : ''
   if (reachability?.state === 'relayed' || reachability?.state === 'unreachable')
     note('Some peers cannot dial this peer. For a machine at another site, create the invite on a reachable peer.')
   if (!isOnNetwork)
     note(`The invite works on this machine only. To invite other machines, start the peer with ${change}${onNetwork}.`)
-  else if (mesh === 'open') note('Peers on other machines that join with this invite also need --open.')
-}
-
-async function rotatedSecretOf(peer: Peer): Promise<string | undefined> {
-  try {
-    return (await peer.secret.status()).secret
-  } catch (error) {
-    // A peer of an earlier release lacks the route, and cannot have a rotated secret.
-    if (isError(error, 'ApiFailed') && error.data.status === 404) return undefined
-    throw error
-  }
 }
 
 /** Returns the peer's secret at its start, or '' for none. `given` is the fallback, because it may be outdated. */
@@ -77,6 +67,6 @@ async function secretOf({ data, mesh }: PeerStatus, given: string | undefined): 
   const secret = stored ?? given
   if (secret) return secret
   const message =
-    'this command cannot read the cluster secret of the peer: give it with --mesh or GRAPEVINE_MESH, or create an invite with --expires'
+    'this command cannot read the cluster secret of the peer: set it in GRAPEVINE_MESH, or create an invite with --expires'
   throw new GrapevineError('InvalidOption', message, { option: 'mesh' })
 }

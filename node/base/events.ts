@@ -14,6 +14,7 @@ export const severeEvents = [
   'fork',
   'identity-shared',
   'identity-new',
+  'cluster-apart',
   'not-joined',
   'not-handed-over',
   'unsent-removed',

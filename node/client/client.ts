@@ -3,7 +3,6 @@
  */
 
 import type { Readable } from 'node:stream'
-import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
 import type {
@@ -68,6 +67,7 @@ import { checkTransactionalId, PublicProducer } from '../messaging/transaction/p
 import { remoteLinks, remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
 import { type ApiAccess, endpointOf } from './endpoint.ts'
+import { withEnvironment } from './environment.ts'
 import { remoteEvents } from './events.ts'
 import { remoteExchange } from './exchange.ts'
 import { Link } from './link.ts'
@@ -102,7 +102,7 @@ export interface LoginOptions extends Omit<ConnectOptions, 'token'> {
  * seconds. Also rejects with `InvalidOption`.
  */
 export async function connectPeer(given: Partial<ConnectOptions> | LoginOptions = {}): Promise<Peer> {
-  const options = withEnvironment(given)
+  const options = await withEnvironment(given)
   const endpoint = endpointOf(options)
   checkLinkOptions(options)
   const { id } = await identifyPeer(endpoint)
@@ -116,15 +116,6 @@ export async function connectPeer(given: Partial<ConnectOptions> | LoginOptions 
   })
   const peer = new RemotePeer(link, id)
   return peer
-}
-
-/** The token of the environment goes only to the address of the environment. */
-function withEnvironment(given: Partial<ConnectOptions> | LoginOptions): ConnectOptions | LoginOptions {
-  if (given.api !== undefined) return given as ConnectOptions | LoginOptions
-  const { GRAPEVINE_API: api, GRAPEVINE_TOKEN: token } = process.env
-  if (api) return { ...(!('user' in given) && { token }), ...given, api } as ConnectOptions | LoginOptions
-  const sentence = 'api is missing: give `api` and `token`, or run the program with `grapevine dev -- COMMAND`'
-  throw new GrapevineError('InvalidOption', sentence, { option: 'api' })
 }
 
 /** Returns a single-use login link for the web console. Rejects with `ApiFailed` in the same cases as `connectPeer`. */

@@ -55,9 +55,9 @@ export interface PeerOptions {
    */
   syncEveryMs?: number
   /**
-   * The cluster secret, which all peers of a cluster share. A peer without a secret connects only to other peers that
-   * have no secret. After a rotation, a peer with a data directory uses the stored secret instead of an older one.
-   * Default: none.
+   * The cluster secret, which all peers of a cluster share. After a rotation, a peer with a data directory uses the
+   * stored secret instead of an older one. Default: the secret of an invite in `join`, else GRAPEVINE_MESH, else the
+   * secret of this account, which keeps the other accounts of the machine out.
    */
   mesh?: string
   /**
@@ -67,8 +67,8 @@ export interface PeerOptions {
    */
   changeMesh?: boolean
   /**
-   * If true, the peer may listen beyond loopback without a cluster secret. Anyone who can reach the port can then join
-   * the cluster. Default: false.
+   * If true, a peer that is given no cluster secret uses none, and may listen beyond loopback. Anyone who can reach the
+   * port can then join the cluster. Default: false.
    */
   open?: boolean
   /**
@@ -166,15 +166,7 @@ export interface CheckedOptions
     Required<
       Omit<
         PeerOptions,
-        | 'mesh'
-        | 'open'
-        | 'name'
-        | 'zone'
-        | 'neverAlone'
-        | 'production'
-        | 'minFreeBytes'
-        | 'maxMemoryBytes'
-        | 'logEvents'
+        'mesh' | 'name' | 'zone' | 'neverAlone' | 'production' | 'minFreeBytes' | 'maxMemoryBytes' | 'logEvents'
       >
     > {
   logEvents?: boolean | undefined
@@ -250,12 +242,12 @@ const shape = z.strictObject({
 
 /**
  * Validates the options and applies the defaults. Throws `InvalidOption` or `InvalidTopic`. Throws `MeshOpen` if the
- * peer would listen beyond loopback with neither a secret nor `open`.
+ * peer would listen beyond loopback with neither a secret nor `open`. `fallback` is the secret if the options have none.
  */
-export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
+export function checkPeerOptions(options: PeerOptions = {}, fallback?: string): CheckedOptions {
   if (!isPlainObject(options))
     throw invalidOption('options', `takes an object such as { data: './data' }, not ${shown(options)}`)
-  const { open, mesh, ...rest } = checkOptions(shape, options, { hidesValues: true })
+  const { mesh, ...rest } = checkOptions(shape, options, { hidesValues: true })
   if (rest.temporary && rest.role !== 'guest') throw invalidOption('temporary', "needs `role: 'guest'`")
   const retention = checkOptions(retentionShape, rest.retention, { parent: 'retention', hidesValues: true })
   const listen = rest.listen.length > 0 || options.listen ? rest.listen : ['/ip4/127.0.0.1/tcp/0']
@@ -271,9 +263,9 @@ export function checkPeerOptions(options: PeerOptions = {}): CheckedOptions {
   for (const text of rest.allowPush.filter((each) => ruleOf(each) === undefined))
     throw invalidOption('allowPush', `has ${shown(text)}, which is not a host name, an IP address, a range or loopback`)
 
-  const joined = openJoins(rest.join, mesh)
+  const joined = openJoins(rest.join, mesh, fallback)
   const exposed = listen.find((address) => !isLoopback(address))
-  if (exposed !== undefined && joined.mesh === '' && !joined.invitation && !open)
+  if (exposed !== undefined && joined.mesh === '' && !joined.invitation && !rest.open)
     throw meshOpen(exposed, rest.join.some(decodeInvite))
   const carry = rest.carry.map((name) => parseTopic(name))
   return { ...rest, ...safetyOf(rest, joined), retention, listen, ...joined, carry }
@@ -300,12 +292,16 @@ function safetyOf(
 function meshOpen(address: string, hasInvite: boolean): GrapevineError<'MeshOpen'> {
   const advice = hasInvite
     ? 'the invite has no secret, because its peer runs without one. Start that peer with a cluster secret and create a new invite'
-    : 'set a cluster secret with `mesh`, or join with an invite'
-  const sentence = `listening on ${address} would let anybody who can reach that address join the cluster: ${advice}. To allow anybody to join, set \`open\``
+    : 'set one in GRAPEVINE_MESH or `mesh`, or join with an invite'
+  const sentence = `listening on ${address} needs a cluster secret that the peers on other machines share: ${advice}. To allow anybody to join, set \`open\``
   return new GrapevineError('MeshOpen', sentence, { address })
 }
 
-function openJoins(join: string[], mesh: string | undefined): { join: string[]; names: DnsName[] } & Credentials {
+function openJoins(
+  join: string[],
+  mesh: string | undefined,
+  fallback: string | undefined,
+): { join: string[]; names: DnsName[] } & Credentials {
   const addresses: string[] = []
   const names: DnsName[] = []
   const invites: Invite[] = []
@@ -329,7 +325,9 @@ function openJoins(join: string[], mesh: string | undefined): { join: string[]; 
   }
   if (new Set(addresses).size > limits.joinsMax)
     throw invalidOption('join', `has more than ${limits.joinsMax} addresses`)
-  return { join: addresses, names, ...credentialsOf(mesh, invites) }
+  const isInvited = invites.some(({ secret, ticket }) => secret !== '' || ticket !== undefined)
+  const secret = mesh ?? (isInvited ? undefined : fallback || undefined)
+  return { join: addresses, names, ...credentialsOf(secret, invites) }
 }
 
 function checkAddress(option: string, text: string): void {

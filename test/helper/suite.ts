@@ -57,7 +57,8 @@ const lingerMs = 5_000
 
 /** Tests, and the commands that they run, are not for the peer or the configuration file of who runs them. */
 process.env.XDG_CONFIG_HOME = join(tmpdir(), 'grapevine-test-without-config')
-for (const name of ['GRAPEVINE_API', 'GRAPEVINE_DATA']) delete process.env[name]
+process.env.XDG_DATA_HOME = join(tmpdir(), `grapevine-test-account-${process.getuid?.()}`)
+for (const name of ['GRAPEVINE_API', 'GRAPEVINE_DATA', 'GRAPEVINE_MESH']) delete process.env[name]
 
 /** A simulation replaces the global timers while a deadline runs. */
 const { setTimeout, clearTimeout } = globalThis

@@ -59,7 +59,7 @@ diskTest('a command writes its compile cache only to a disk with room to spare',
   assert.equal(readdirSync(disk.folder), [])
   await promisify(execFile)('mount', ['-o', 'remount,size=1g', disk.folder])
   await run(disk.folder)
-  assert.equal(readdirSync(disk.folder), ['node-compile-cache'])
+  assert.equal(readdirSync(disk.folder), [`grapevine-compile-cache-${process.getuid?.()}`])
 })
 
 test.run()

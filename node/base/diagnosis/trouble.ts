@@ -21,6 +21,10 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
         'The file `key` in the data directory was missing or damaged, so this peer has a new id.',
         'Addresses that contain the old id (/p2p/…) no longer work. Print the new addresses with `grapevine invite`, and remove the old id with `grapevine peer delete`.',
       )
+    case 'cluster-apart': {
+      const [says = '', ...advice] = trouble.reason.split(/(?<=\.) /)
+      return risk('cluster-apart', says, advice.join(' '))
+    }
     case 'state-damaged': {
       const [says = '', ...advice] = trouble.reason.split(/(?<=\.) /)
       return wrong('state-damaged', says, advice.join(' '))

@@ -139,6 +139,8 @@ export const hostLimits = {
   rendezvousMs: 1 * second,
   rendezvousPeersMax: 1_000,
   rendezvousFileBytesMax: 16 * KiB,
+  /** The members that a peer's file lists. Peers of a larger cluster list the same ones, because they are sorted. */
+  rendezvousMembersMax: 100,
   /** How often the local networks are queried for peers by multicast DNS. */
   multicastMs: 10 * second,
   /**

@@ -25,7 +25,7 @@ export interface ClusterSecret {
 export interface SecretStatus {
   /** The number of rotations so far. */
   generation: number
-  /** The value for the option `mesh` of a new peer. Undefined before the first rotation. */
+  /** The value for the option `mesh` of a new peer. Undefined while it is the secret that the user chose. */
   secret?: string
 }
 

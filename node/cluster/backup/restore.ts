@@ -11,6 +11,7 @@ import { WireError } from '../../base/wire/error.ts'
 import { systemRandom } from '../../network/host/system.ts'
 import { makeFolder, syncFolder, systemDisk } from '../../storage/store/disk.ts'
 import { checkFolder } from '../../storage/store/folder.ts'
+import { closeFolder } from '../../storage/store/folder-access.ts'
 import { storageError } from '../../storage/store/log-tail.ts'
 import { migrate } from '../../storage/store/state/migrate.ts'
 import { openState } from '../../storage/store/state.ts'
@@ -35,12 +36,13 @@ export async function restoreBackup(options: RestoreOptions): Promise<BackupInfo
   const written: string[] = []
   try {
     await makeFolder(folder)
-    await mkdir(draft).catch(async (error) => {
+    await mkdir(draft, 0o700).catch(async (error) => {
       // Another restore may have just started here. If so, `checkEmpty` throws a clearer error.
       await checkEmpty(folder)
       throw error
     })
     written.push(draft)
+    await closeFolder(folder)
     const info = await unpack(file, draft, signal)
     if (newId) await replaceKey(systemDisk(draft))
     await checkEmpty(folder, staging)

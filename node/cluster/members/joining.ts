@@ -115,8 +115,8 @@ export class Joining {
         .join(', ')
     const { address, reason, cause } = this.#failed
     const advice = hasSecret
-      ? 'Set `mesh` to the current cluster secret, or join with a new invite'
-      : 'This peer has no secret: set `mesh`, or join with an invite. `createPeer` does not read GRAPEVINE_MESH'
+      ? 'Set GRAPEVINE_MESH or `mesh` to the current cluster secret (or `open` if it has none), or join with a new invite'
+      : 'This peer has no secret: set `mesh`, or join with an invite'
     if (cause === 'identity') return `${address} ${reason}`
     // After a rotation, a peer no longer answers the greeting of the earlier secrets.
     return `${address} ${reason}${cause === 'greeting' ? ', or has rotated its secret' : ''}. ${advice}`

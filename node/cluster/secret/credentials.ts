@@ -13,6 +13,8 @@ export interface Credentials {
   /** The newest rotated secret among the options. */
   rotated?: Secret
   invitation?: Invitation
+  /** The secret that the peer uses if it is given none: that of its data directory, or else that of its account. */
+  defaultSecret?: string | undefined
 }
 
 export interface Invitation {

@@ -20,6 +20,7 @@ export interface GateOptions {
   readonly saved: Saved
   readonly vault: Vault
   readonly tickets: Tickets
+  readonly isDefault: boolean
 }
 
 export class Gate {
@@ -48,6 +49,11 @@ export class Gate {
         if (currentOf(this.#keyring).generation > 0) dropOriginals()
       },
     })
+  }
+
+  /** Whether the founding secret is the account's or the data directory's, rather than one that the user chose. */
+  get isDefault(): boolean {
+    return this.#options.isDefault
   }
 
   get keyring(): Keyring {

@@ -58,9 +58,11 @@ export class MeshSecret implements ClusterSecret {
   }
 
   async status(): Promise<SecretStatus> {
-    const keyring = this.#options.gate?.keyring
-    const generation = keyring === undefined ? 0 : currentOf(keyring).generation
-    return keyring === undefined || generation === 0 ? { generation } : { generation, secret: encodeSecret(keyring) }
+    const { gate } = this.#options
+    if (gate === undefined) return { generation: 0 }
+    const { generation } = currentOf(gate.keyring)
+    if (generation > 0) return { generation, secret: encodeSecret(gate.keyring) }
+    return gate.isDefault ? { generation, secret: gate.keyring.mesh } : { generation }
   }
 
   async rotate(options: RotateOptions = {}): Promise<Rotation> {

@@ -29,7 +29,8 @@ export async function createGate(options: StartOptions): Promise<Gate | undefine
   else if (mesh !== saved.keyring.mesh)
     throw invalidOption('join', 'has an invite to another cluster than `mesh`: use only one of them')
   if (saved !== stored && saved.given !== '') await vault.save(saved)
-  return new Gate({ ports, saved, vault, tickets: await Tickets.open(state, ports) })
+  const isDefault = saved.keyring.mesh === credentials.defaultSecret
+  return new Gate({ ports, saved, vault, isDefault, tickets: await Tickets.open(state, ports) })
 }
 
 async function fromInvitation(

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import websocket from '@fastify/websocket'
 import fastify, { type FastifyInstance } from 'fastify'
 import { afterBoth } from '../../base/async.ts'
-import { GrapevineError, isError } from '../../base/errors.ts'
+import { GrapevineError, isError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { brokerOf } from '../contract.ts'
@@ -92,6 +92,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     ...behindFront({ connectionsMax: limits.clientConnectionsMax }),
   })
 
+  // A request without a token would match an empty one.
+  if (typeof token !== 'string' || token.trim() === '') throw optionError('token', 'token is empty: leave it out')
   const logins = new ApiLogins(token, local, local && (await verifiersOf({ oidc: options.oidc }, local)).provider)
 
   // Register the WebSocket plugin before the `onRequest` hook below, which checks the token. In the opposite order, the

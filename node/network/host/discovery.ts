@@ -7,6 +7,16 @@ import type { JoinStatus, PeerId } from '../../base/types.ts'
  */
 export type OnFound = (peer: PeerId, addresses: string[]) => boolean
 
+/** Keeps apart the clusters that share a secret only because they belong to one account. */
+export interface Separation {
+  /** The members of the cluster whose data this peer holds. Empty while it holds none. */
+  members(): PeerId[]
+  /** Whether the peer was told which cluster to join, and so must not choose one. */
+  readonly hasJoin: boolean
+  /** Reports a peer of another cluster. The returned function withdraws the report. */
+  onApart(peer: PeerId, addresses: string[]): () => void
+}
+
 export interface Discovery {
   /** Never rejects. If the discovery mechanism is unavailable, it simply finds no peers. */
   start(self: { id: PeerId; addresses: string[] }, onFound: OnFound): Promise<void>

@@ -2,6 +2,9 @@
  * Finds peers that run on this machine, under the same user and in the same cluster. Each peer writes a file with its
  * addresses to a private directory. The directory is checked first, because another user could have created it
  * in a shared temporary directory.
+ *
+ * With a `Separation`, the file also lists the members of the peer's cluster, and a peer dials only peers with a member
+ * in common. A peer without data chooses one cluster, because it would merge two by connecting to both.
  */
 import { constants as fsConstants, type Stats } from 'node:fs'
 import { lstat, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises'
@@ -14,19 +17,23 @@ import { expecting, isSystemError } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { isAlive } from '../../storage/store/state.ts'
-import { type Discovery, type OnFound, tagOf } from './discovery.ts'
+import { type Discovery, type OnFound, type Separation, tagOf } from './discovery.ts'
 
 const entryShape = z.object({
   id: z.string().regex(/^12D3Koo[1-9A-HJ-NP-Za-km-z]{45}$/),
   pid: z.number().int().positive(),
   addresses: z.array(z.string().max(256)).max(limits.addressesPerCardMax),
+  members: z.array(z.string()).default([]),
 })
+type Entry = z.infer<typeof entryShape>
 
 export class Rendezvous implements Discovery {
   readonly #tag: string
   readonly #clock: Clock
   readonly #root: string | undefined
-  readonly #seen = new Map<string, number>()
+  readonly #separation: Separation | undefined
+  readonly #seen = new Map<string, { mtimeMs: number; entry: Entry; isFound: boolean; endReport?: () => void }>()
+  #members: string[] = []
   #onFound: OnFound = () => false
   #folder: string | undefined
   #self: { id: PeerId; addresses: string[] } = { id: '' as PeerId, addresses: [] }
@@ -44,7 +51,8 @@ export class Rendezvous implements Discovery {
    * `root` defaults to `$XDG_RUNTIME_DIR/grapevine` if that runtime directory is private to this user, and otherwise to
    * `grapevine-<user id>` in the temporary directory.
    */
-  constructor(mesh: string, clock: Clock, root?: string) {
+  constructor(mesh: string, clock: Clock, { root, separation }: { root?: string; separation?: Separation } = {}) {
+    this.#separation = separation
     this.#tag = tagOf(mesh)
     this.#clock = clock
     this.#root = root
@@ -55,6 +63,7 @@ export class Rendezvous implements Discovery {
     this.#self = { id, addresses: addresses.slice(0, limits.addressesPerCardMax) }
     this.#folder = await privateFolder(resolve(this.#root ?? (await defaultRoot())), this.#tag)
     if (this.#folder === undefined) return
+    this.#members = this.#ownMembers()
     // If an earlier run of this peer was killed, this overwrites its file, which lists an outdated port.
     await this.#writeOwn().catch(expecting(isSystemError))
     this.#timer = this.#clock.every(limits.rendezvousMs, () => this.#tick())
@@ -88,7 +97,7 @@ export class Rendezvous implements Discovery {
     const own = `${this.#self.id}.json`
     const names = await readdir(folder)
     if (!names.includes(own)) await this.#writeOwn()
-    for (const name of this.#seen.keys()) if (!names.includes(name)) this.#seen.delete(name)
+    for (const name of this.#seen.keys()) if (!names.includes(name)) this.#forget(name)
     const others = names.filter((name) => name.endsWith('.json') && name !== own)
     // Peers write their files by renaming, which updates the directory's modification time. If that time is unchanged,
     // the known files need not be read again.
@@ -97,21 +106,61 @@ export class Rendezvous implements Discovery {
       if (!isSame || !this.#seen.has(name)) await this.#readFile(name)
     if (mtimeMs === this.#changedAt) this.#unchangedAt = mtimeMs
     this.#changedAt = mtimeMs
+    await this.#chooseCluster()
+    this.#report()
+  }
+
+  #ownMembers(): string[] {
+    return this.#separation?.members().toSorted().slice(0, limits.rendezvousMembersMax) ?? []
+  }
+
+  async #chooseCluster(): Promise<void> {
+    let members = this.#ownMembers()
+    if (members.length === 0) members = this.#members
+    if (members.length === 0 && this.#separation?.hasJoin === false) {
+      // All peers without data make the same choice, because they may be connected to each other.
+      const clusters = [...this.#seen.values()].map(({ entry }) => entry.members).filter((its) => its.length > 0)
+      members = clusters.toSorted()[0] ?? []
+    }
+    if (members.join() === this.#members.join()) return
+    this.#members = members
+    await this.#writeOwn()
+  }
+
+  #report(): void {
+    for (const seen of this.#seen.values()) {
+      const { id, addresses, members } = seen.entry
+      const isBlank = members.length === 0 && this.#members.length === 0
+      if (!this.#separation || isBlank || members.some((member) => this.#members.includes(member))) {
+        seen.endReport?.()
+        seen.endReport = undefined
+        if (!seen.isFound) this.#onFound(id as PeerId, addresses)
+        seen.isFound = true
+      } else if (members.includes(id) && this.#members.length > 0 && !seen.isFound)
+        seen.endReport ??= this.#separation.onApart(id as PeerId, addresses)
+    }
+  }
+
+  #forget(name: string): void {
+    this.#seen.get(name)?.endReport?.()
+    this.#seen.delete(name)
   }
 
   async #readFile(name: string): Promise<void> {
     const path = join(this.#folder as string, name)
     const stat = await lstat(path).catch(expecting(isSystemError))
     if (stat === undefined || !stat.isFile() || stat.size > limits.rendezvousFileBytesMax) return
-    if (this.#seen.get(name) === stat.mtimeMs) return
+    const before = this.#seen.get(name)
+    if (before?.mtimeMs === stat.mtimeMs) return
     const entry = await readEntry(path)
     if (entry === undefined || `${entry.id}.json` !== name) return
     if (!isAlive(entry.pid)) {
       await rm(path, { force: true })
       return
     }
-    this.#seen.set(name, stat.mtimeMs)
-    this.#onFound(entry.id as PeerId, entry.addresses)
+    const isSame = before?.entry.pid === entry.pid && before.entry.addresses.join() === entry.addresses.join()
+    if (!isSame) this.#forget(name)
+    this.#seen.set(name, { ...(isSame ? before : { isFound: false }), mtimeMs: stat.mtimeMs, entry })
   }
 
   async #writeOwn(): Promise<void> {
@@ -120,7 +169,7 @@ export class Rendezvous implements Discovery {
     const flags = fsConstants.O_CREAT | fsConstants.O_WRONLY | fsConstants.O_TRUNC
     const file = await open(aside, flags, 0o600)
     try {
-      await file.writeFile(JSON.stringify({ ...this.#self, pid: process.pid }))
+      await file.writeFile(JSON.stringify({ ...this.#self, pid: process.pid, members: this.#members }))
     } finally {
       await file.close()
     }
@@ -132,7 +181,7 @@ export class Rendezvous implements Discovery {
   }
 }
 
-async function readEntry(path: string): Promise<z.infer<typeof entryShape> | undefined> {
+async function readEntry(path: string): Promise<Entry | undefined> {
   return jsonOf(await readFile(path).catch(expecting(isSystemError)), entryShape)
 }
 

@@ -43,7 +43,7 @@ import type { Subjects } from '../../messaging/subject/subjects.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
 import type { Topics } from '../../messaging/topic/topics.ts'
 import type { Friends } from '../../network/friends/friends.ts'
-import type { Discovery } from '../../network/host/discovery.ts'
+import type { Discovery, Separation } from '../../network/host/discovery.ts'
 import type { Host } from '../../network/host/host.ts'
 import type { RoundTrips } from '../../network/host/round-trips.ts'
 import type { advertiseRetention } from '../../network/presence/advertised-retention.ts'
@@ -59,7 +59,7 @@ export interface PeerParts {
   options: CheckedOptions
   ports: Ports<Timers>
   /** Returns the mechanisms that find peers in addition to the addresses in `join`. */
-  discovery(host: Host, mesh: string): readonly Discovery[]
+  discovery(host: Host, mesh: string, separation?: Separation): readonly Discovery[]
   /** Called with the founding secret that an invite has led to. Rejects if the peer may not join that cluster. */
   onInvited?(mesh: string): Promise<void>
 }

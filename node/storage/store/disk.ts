@@ -88,7 +88,7 @@ export async function makeFolder(path: string, root?: string): Promise<void> {
   if (path === root) throw Object.assign(new Error(`the folder ${root} is gone`), { code: 'ENOENT' })
   const above = dirname(path)
   if (above !== path) await makeFolder(above, root)
-  await mkdir(path).catch(expecting('EEXIST'))
+  await mkdir(path, 0o700).catch(expecting('EEXIST'))
   await syncFolder(above).catch(async (error) => {
     // The next attempt would find the directory, and would not sync it.
     await rmdir(path).catch(expecting(isSystemError))

@@ -1,7 +1,8 @@
 /** Creates the data directory, and turns access failures into errors that a user can act on. */
-import { realpath, stat } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { chmod, readdir, realpath, stat } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
 import { GrapevineError, isError } from '../../base/errors.ts'
+import { expecting, isSystemError } from '../../base/tasks.ts'
 import { makeFolder } from './disk.ts'
 
 /**
@@ -23,6 +24,19 @@ export async function realFolder(folder: string): Promise<string> {
   }
   if ((await stat(path)).isDirectory()) return path
   throw new GrapevineError('FolderInvalid', `${folder} is a file, not a directory. Choose another path.`, { folder })
+}
+
+/**
+ * Keeps other accounts out of a data directory. Closes its subdirectories too, because the directory itself may be the
+ * root of a volume, which belongs to another user.
+ */
+export async function closeFolder(folder: string): Promise<void> {
+  const names = (await readdir(folder).catch(expecting(isSystemError))) ?? []
+  for (const path of [folder, ...names.filter((name) => !name.startsWith('.')).map((name) => join(folder, name))]) {
+    const found = await stat(path).catch(expecting(isSystemError))
+    if (found?.isDirectory() && found.mode & 0o077)
+      await chmod(path, found.mode & 0o700).catch(expecting(isSystemError))
+  }
 }
 
 export function folderNotCreated(folder: string, cause: unknown): GrapevineError<'StorageFailed'> {

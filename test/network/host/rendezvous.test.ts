@@ -19,7 +19,7 @@ const [one, two, three] = [1, 2, 3].map(
 ) as [PeerId, PeerId, PeerId]
 
 function place(root: string, mesh = 'm', clock = ports.clock) {
-  const folder = new Rendezvous(mesh, clock, root)
+  const folder = new Rendezvous(mesh, clock, { root })
   const found: string[] = []
   const onFound = (peer: PeerId, addresses: string[]) => {
     found.push(`${peer} ${addresses.join()}`)
