@@ -26,6 +26,7 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     names: [],
     mesh: '',
     changeMesh: false,
+    open: false,
     keep: 3,
     expectPeers: 1,
     neverDrop: false,

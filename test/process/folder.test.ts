@@ -31,7 +31,7 @@ test(
     assert.equal(await stranger.client.topics(), [])
 
     const moved = await here.up('shop', ['--change-mesh'])
-    assert.is(moved.events[0]?.mesh, 'open')
+    assert.is(moved.events[0]?.mesh, 'account')
     const read = ['sub', 'orders', '--from', 'earliest', '--count', '1', '--timeout', '20s']
     assert.equal(linesOf((await ok(stranger.run(read))).stdout), ['one'])
   },

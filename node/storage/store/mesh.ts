@@ -108,7 +108,7 @@ async function write(folder: string, mark: string): Promise<void> {
 }
 
 function refusalOf(folder: string, hadSecret: boolean, hasSecret: boolean): string {
-  const was = hadSecret ? (hasSecret ? 'another cluster secret' : 'a cluster secret') : 'no cluster secret of its own'
+  const was = hadSecret ? (hasSecret ? 'another cluster secret' : 'a cluster secret') : 'no cluster secret'
   const is = hadSecret && hasSecret ? 'this one' : hasSecret ? 'one' : 'none'
   const remedy = hadSecret
     ? 'Give the previous secret (GRAPEVINE_MESH, `mesh`)'
