@@ -43,7 +43,6 @@ import { namedVariableOf } from './config/environment.ts'
 import { examplesOf } from './help/example.ts'
 import { suggestionFor } from './help/suggestion.ts'
 import { addNoun, type Noun } from './noun/noun.ts'
-import { addOldCommands } from './old/commands.ts'
 import { commandFirst } from './options/leading-options.ts'
 import { addGeneralOption, generalHeading } from './options/shared-options.ts'
 import { beQuiet, isBrokenPipe, paint, stdoutClosed, tell } from './output.ts'
@@ -120,10 +119,6 @@ export function grapevine(): Command {
     for (const each of commands) typeof each === 'function' ? each(program) : addNoun(program, each)
   }
   program.helpCommand('help [command]', 'Show the help of a command.')
-  addOldCommands(
-    program,
-    Object.values(sections).flatMap((commands) => commands.filter((each) => typeof each !== 'function')),
-  )
   for (const command of actionsOf(program)) addCommonOptions(command)
   for (const command of commandsOf(program)) {
     command.exitOverride().showHelpAfterError('(add --help for usage)').addHelpText('after', examplesOf(command))
@@ -158,7 +153,7 @@ function commandsOf(program: Command): Command[] {
   return program.commands.flatMap((each) => [each, ...each.commands])
 }
 
-/** Returns the commands that have an action, including old spellings. A noun has only subcommands and no options. */
+/** Returns the commands that have an action. A noun has only subcommands and no options. */
 export function actionsOf(program: Command): Command[] {
   return commandsOf(program).filter(({ commands, options }) => commands.length === 0 || options.length > 0)
 }

@@ -11,9 +11,21 @@ const test = suite('tidy')
 const root = join(import.meta.dirname, '..')
 
 /** The folders of `node/` from the ground up. The entry points beside them may import all of them. */
-const folders = ['base', 'storage', 'network', 'cluster', 'messaging', 'broker', 'peer', 'gateway', 'client', 'dev']
+const folders = [
+  'base',
+  'storage',
+  'network',
+  'cluster',
+  'messaging',
+  'broker',
+  'upgrade',
+  'peer',
+  'gateway',
+  'client',
+  'dev',
+]
 /** These folders are one room each. In the others, each subfolder or file is a room. */
-const singleRooms = ['broker', 'gateway', 'client', 'dev']
+const singleRooms = ['upgrade', 'broker', 'gateway', 'client', 'dev']
 
 /** Rooms of `node/` from the ground up: a file may import its own room and every lower layer. */
 const layers: string[][] = [
@@ -51,6 +63,7 @@ const layers: string[][] = [
   ['log-api'],
   ['subject', 'schema'],
   ['broker'],
+  ['upgrade'],
   ['options', 'assemble'],
   ['peer'],
   ['gateway', 'metrics', 'tracing'],

@@ -7,7 +7,6 @@ import {
   createBackup,
   GrapevineError,
   type Omission,
-  type Peer,
   restoreBackup,
   verifyBackup,
 } from '../../node/index.ts'
@@ -98,16 +97,11 @@ async function backup(file: string, options: PlaceOptions & { cluster?: boolean 
     const info = await createBackup({ peer: opened.peer, file, cluster: options.cluster, signal })
     if (options.json) await writeJson(info)
     else note(`wrote ${file}: ${describe(info)}`)
-    tellMissing(info.missing ?? (await topicsMissingOn(opened.peer)))
+    tellMissing(info.missing ?? [])
     if (options.cluster && info.missing?.length) process.exitCode = 1
   } finally {
     await opened.end()
   }
-}
-
-/** A peer of an earlier release does not list the omissions in its backup. */
-async function topicsMissingOn(peer: Peer): Promise<Omission[]> {
-  return (await peer.topics()).flatMap(({ held, name }) => (held === 'carry' ? [] : { kind: 'topic', name }))
 }
 
 function tellMissing(missing: readonly Omission[]): void {

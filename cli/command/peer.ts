@@ -1,5 +1,5 @@
 import { Option } from 'commander'
-import type { Noun, Verb } from '../noun/noun.ts'
+import type { Noun } from '../noun/noun.ts'
 import { period, size } from '../options/argument.ts'
 import { create } from '../peer/create.ts'
 import { remove } from '../peer/delete.ts'
@@ -7,20 +7,6 @@ import { rebalance } from '../peer/rebalance.ts'
 import { list, show } from '../peer/show.ts'
 
 const peerArgument = 'the name of the peer, its id, or the last six characters of its id'
-
-/** `jsonKey` is the key under which `--json` prints the id. The old spelling has another key. */
-export function deletePeer(jsonKey: 'deleted' | 'removed'): Verb {
-  return {
-    description:
-      'Remove a running or dead peer from the cluster. Other members first copy its data and replace it as a voter of logs.',
-    define: (command) =>
-      command
-        .argument('<peer>', peerArgument)
-        .option('--force', 'remove a peer that is not running, even if that loses data')
-        .option('--timeout <duration>', 'how long to wait for the data to move (default: 1h)', period)
-        .action((name, options) => remove(name, options, jsonKey)),
-  }
-}
 
 export const peer: Noun = {
   name: 'peer',
@@ -42,7 +28,16 @@ export const peer: Noun = {
         'Print the command that starts a new member. The member joins the cluster when you run that command, which contains the cluster secret.',
       define: (command) => command.argument('<name>', 'the name of the new peer').action(create),
     },
-    delete: deletePeer('deleted'),
+    delete: {
+      description:
+        'Remove a running or dead peer from the cluster. Other members first copy its data and replace it as a voter of logs.',
+      define: (command) =>
+        command
+          .argument('<peer>', peerArgument)
+          .option('--force', 'remove a peer that is not running, even if that loses data')
+          .option('--timeout <duration>', 'how long to wait for the data to move (default: 1h)', period)
+          .action(remove),
+    },
     rebalance: {
       description:
         'Spread the replicas and leaders of logs, and of queues on logs, evenly over the running members. The moves continue if the command or any peer stops.',

@@ -52,7 +52,7 @@ async function pub(topic: string, values: string[], options: PubOptions): Promis
     const stream = opened.peer.topic<Uint8Array>(topic, { codec: 'bytes' })
     const confirm = await confirmationsFor(opened, options.confirm, stop)
     if (confirm === undefined) await findsOthers(opened, stop)
-    // A failed check must not fail the publishing. For example, a running peer of an earlier version cannot answer it.
+    // A failed check must not fail the publishing.
     warning = warnOfOtherKind(opened.peer, topic, options.namespace).catch(tellIfUnexpected)
     state.result = await stream.publishMany(records(), {
       confirm,

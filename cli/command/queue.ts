@@ -4,7 +4,6 @@ import { addSourceOptions, valuesDescription } from '../input/source.ts'
 import { argumentOf } from '../input/text.ts'
 import type { Noun } from '../noun/noun.ts'
 import { atLeastOne, count, header, period } from '../options/argument.ts'
-import { addAlias } from '../options/shared-options.ts'
 import { create, deleteExisting, migrate, pause, resume, set } from '../queue/change.ts'
 import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
@@ -64,9 +63,9 @@ export const queue: Noun = {
       mayCreateData: true,
       define: (command) =>
         addBasicSettings(
-          withCount(
-            command.argument('<queue>').option('--max <n>', 'receive at most this many messages', atLeastOne, 1),
-          )
+          command
+            .argument('<queue>')
+            .option('--max <n>', 'receive at most this many messages', atLeastOne, 1)
             .option('--wait <duration>', 'how long to wait for the first message (default: do not wait)', period)
             .addOption(where())
             .addOption(formatOption())
@@ -87,7 +86,9 @@ export const queue: Noun = {
     browse: {
       description: 'Print the messages in a queue without receiving them.',
       define: (command) =>
-        withCount(onQueue(command).option('--max <n>', 'print at most this many (default: 100)', atLeastOne))
+        command
+          .argument('<queue>')
+          .option('--max <n>', 'print at most this many (default: 100)', atLeastOne)
           .addOption(whereOption('print only the matching messages'))
           .addOption(formatOption())
           .action(browse),
@@ -96,7 +97,8 @@ export const queue: Noun = {
       description:
         'Remove all messages from a queue. Refuses a topic. Asks for confirmation on a terminal, but not in a script.',
       define: (command) =>
-        onQueue(command)
+        command
+          .argument('<queue>')
           .option('--keep-in-flight', 'do not remove messages that were delivered and are still unacknowledged')
           .option('--yes', 'do not ask for confirmation')
           .action(purge),
@@ -104,7 +106,8 @@ export const queue: Noun = {
     redrive: {
       description: 'Move the dead letters of a queue back into the queue.',
       define: (command) =>
-        onQueue(command)
+        command
+          .argument('<queue>')
           .option('--max <n>', 'move at most this many (default: all)', atLeastOne)
           .option('--to <queue>', 'move the dead letters to this queue instead', argumentOf)
           .action(redrive),
@@ -136,17 +139,8 @@ export const queue: Noun = {
   },
 }
 
-function withCount(command: Command): Command {
-  return addAlias(command, '--count', '--max')
-}
-
 function where(): Option {
   return whereOption('receive only the matching messages, and leave the others for other consumers')
-}
-
-/** Adds the queue argument, and the settings that released versions accept on every verb. The help hides them. */
-export function onQueue(command: Command): Command {
-  return addBasicSettings(command.argument('<queue>'), { isHidden: true })
 }
 
 function defineSend(command: Command): Command {
@@ -188,7 +182,8 @@ function defineAck(command: Command): Command {
     'the same as --nack without --delay. With either option, the delivery counts towards --max-receives',
   )
   const extend = new Option('--extend <duration>', 'extend the visibility timeout to this long from now')
-  return onQueue(command)
+  return command
+    .argument('<queue>')
     .argument('<receipts...>', 'the receipts that `queue receive` printed')
     .addOption(nack.conflicts(['reject', 'release', 'extend']))
     .option('--delay <duration>', 'with --nack: redeliver the messages only after this delay', period)

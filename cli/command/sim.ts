@@ -19,7 +19,6 @@ interface SimOptions {
   workload?: string
   damage?: Plan['damage']
   shape?: Wish['shape']
-  draw?: '1' | '2'
   scenario?: string
   real?: boolean
   report?: string
@@ -57,7 +56,7 @@ export function addSim(program: Command): void {
     .addOption(
       new Option(
         '--damage <extent>',
-        '`survivable` damages a disk only where the data must survive, and `any` can destroy all copies (default: survivable, or any with --draw 1)',
+        '`survivable` damages a disk only where the data must survive, and `any` can destroy all copies (default: survivable)',
       )
         .choices(['survivable', 'any'])
         .conflicts('real'),
@@ -72,15 +71,9 @@ export function addSim(program: Command): void {
     )
     .addOption(
       new Option(
-        '--draw <version>',
-        'how a seed becomes a run. 1 gives the faults and workloads from before version 0.3.0 (default: 2)',
-      ).choices(['1', '2']),
-    )
-    .addOption(
-      new Option(
         '--scenario <file>',
         'run the scenario in this YAML file. The directory sim/scenario in the repository has examples',
-      ).conflicts(['peers', 'seconds', 'faults', 'workload', 'damage', 'draw', 'shape']),
+      ).conflicts(['peers', 'seconds', 'faults', 'workload', 'damage', 'shape']),
     )
     .option(
       '--real',
@@ -180,7 +173,7 @@ async function report(file: string, results: Outcome[], { commit, options, scena
   note(`report on seed ${shown.seed}: ${file}`)
 }
 
-async function wishOf({ peers, seconds, faults, workload, real, damage, draw, shape }: SimOptions): Promise<Wish> {
+async function wishOf({ peers, seconds, faults, workload, real, damage, shape }: SimOptions): Promise<Wish> {
   const { faultKinds, realKinds, workloadKinds } = await import('../../sim/index.ts')
   const kinds: readonly FaultKind[] = real ? realKinds : faultKinds
   // The command line calls this fault `cut` in runs with real processes.
@@ -196,7 +189,6 @@ async function wishOf({ peers, seconds, faults, workload, real, damage, draw, sh
     faults: wanted,
     damage: real ? 'any' : damage,
     shape,
-    draw: draw === '1' ? 1 : 2,
     workload: workload === undefined ? usual.workload : listOf('workload', workload, possible),
   }
 }
@@ -267,8 +259,8 @@ function tellFailure(outcome: Outcome, commit: string, options: SimOptions): voi
 }
 
 function againOf(seed: number, options: SimOptions): string {
-  const { peers, seconds, faults, workload, scenario, real, damage, draw, shape } = options
-  const given = Object.entries({ scenario, peers, seconds, faults, workload, damage, draw, shape }).flatMap(
+  const { peers, seconds, faults, workload, scenario, real, damage, shape } = options
+  const given = Object.entries({ scenario, peers, seconds, faults, workload, damage, shape }).flatMap(
     ([name, value]) => (value === undefined ? [] : [` --${name} ${shellWord(String(value))}`]),
   )
   return `grapevine sim --seed ${seed}${real ? ' --real' : ''}${given.join('')}`

@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import type { Noun } from '../noun/noun.ts'
 import { atLeastOne } from '../options/argument.ts'
 import { addKeepingOptions, orNone } from '../options/keeping.ts'
-import { addAlias } from '../options/shared-options.ts'
 import { create, remove, set } from '../topic/change.ts'
 import { list, show } from '../topic/show.ts'
 
@@ -43,5 +42,5 @@ export const topic: Noun = {
 function addSettings(command: Command): Command {
   const keep = 'the replication factor: how many peers store this topic (default: the --keep of `grapevine up`)'
   command.argument('<topic>').option('--keep <n>', keep, orNone(atLeastOne))
-  return addKeepingOptions(addAlias(command, '--replicas', '--keep'))
+  return addKeepingOptions(command)
 }

@@ -1,19 +1,11 @@
 import type { Command } from 'commander'
-import type { Noun, Verb } from '../noun/noun.ts'
+import type { Noun } from '../noun/noun.ts'
 import { clearPermissions, create, remove, set, setPassword, setPermissions } from '../user/change.ts'
 import { list, show } from '../user/show.ts'
 
 const sqs = 'store the password unhashed on all peers, so that it also works as an SQS secret key'
 const administrator = 'let the user manage all namespaces through the HTTP API, the web console and the admin APIs'
 const readOnly = 'let the user see the state of the whole cluster, but no messages, and change nothing'
-
-/** `jsonKey` is the key under which `--json` prints the name. The old spelling has another key. */
-export function deleteUser(jsonKey: 'deleted' | 'removed'): Verb {
-  return {
-    description: "Delete a user, and close the user's connections on all peers.",
-    define: (command) => command.argument('<user>').action((name, options) => remove(name, options, jsonKey)),
-  }
-}
 
 export const user: Noun = {
   name: 'user',
@@ -51,7 +43,10 @@ export const user: Noun = {
           .option('--no-read-only', 'revoke the read-only role')
           .action(set),
     },
-    delete: deleteUser('deleted'),
+    delete: {
+      description: "Delete a user, and close the user's connections on all peers.",
+      define: (command) => command.argument('<user>').action(remove),
+    },
     password: {
       description: 'Change the password of a user. The password is read from the terminal or from stdin.',
       define: (command) =>

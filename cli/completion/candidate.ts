@@ -1,8 +1,6 @@
 /** Finds the completions for the end of a command line. `complete.ts` adds the names that the running peer knows. */
 import type { Command, Option } from 'commander'
 import { isRepeatable } from '../config/value.ts'
-import { pathOf } from '../help/example.ts'
-import { isOldSpelling } from '../old/spellings.ts'
 
 export interface Candidate {
   value: string
@@ -88,9 +86,7 @@ export function wantedAt(program: Command, words: readonly string[]): Wanted {
   const argument = known[operands.length] ?? (known.at(-1)?.variadic ? known.at(-1) : undefined)
   const wanted = valuesOfArguments[argument?.name() ?? ''] ?? nothing
   const candidates = argument?.argChoices?.map((value) => ({ value })) ?? wanted.candidates
-  // Old spellings are offered only after an old noun, such as `topics`.
-  const isOffered = (each: Command) => isOldSpelling(pathOf(command)) || !isOldSpelling(pathOf(each))
-  const below = operands.length === 0 ? command.commands.filter(isOffered) : []
+  const below = operands.length === 0 ? command.commands : []
   const commands = below.map((each) => ({ value: each.name(), about: each.description() }))
   return { ...wanted, candidates: [...commands, ...candidates], topic }
 }

@@ -20,22 +20,18 @@ export class ConfigurableCommand extends Command {
   override parseOptions(args: string[]): ReturnType<Command['parseOptions']> {
     const parsed = super.parseOptions(args)
     const isHelp = parsed.unknown.some((arg) => arg === '--help' || arg === '-h')
-    if (this.parent !== null && !isHelp) this.#setDefaults(parsed.operands[0])
+    if (this.parent !== null && !isHelp) this.#setDefaults()
     return parsed
   }
 
-  #setDefaults(operand: string | undefined): void {
-    // `groups` and `topics` parse the options that they share with their subcommands, such as `groups seek`.
-    const acting = this.commands.find((command) => command.name() === operand) ?? this
-    const own = this.options.filter(({ long }) => !this.parent?.options.some((option) => option.long === long))
+  #setDefaults(): void {
+    const own = this.options
     const given = own.filter((option) => this.getOptionValueSource(option.attributeName()) === 'cli')
     const file = readConfig(this.optsWithGlobals<{ config?: string }>().config)
-    const sources = [new Environment(acting), ...(file === undefined ? [] : [new FileOptions(file, acting)])]
+    const sources = [new Environment(this), ...(file === undefined ? [] : [new FileOptions(file, this)])]
     const defaults: Record<string, unknown> = {}
     for (const source of sources) {
-      const found = own.filter(
-        (option) => !given.some((other) => excludes(other, option, acting)) && source.has(option),
-      )
+      const found = own.filter((option) => !given.some((other) => excludes(other, option, this)) && source.has(option))
       for (const option of found) defaults[option.attributeName()] = source.valueOf(option)
       given.push(...found)
     }

@@ -2,7 +2,6 @@ import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import type { Command, Option } from 'commander'
 import { pathOf } from '../help/example.ts'
-import { otherSpellingsOf } from '../old/spellings.ts'
 import { type ConfigFile, configError, type Entry } from './file.ts'
 import { parseTexts } from './value.ts'
 
@@ -22,7 +21,7 @@ const ownOptions: Readonly<Record<string, readonly string[]>> = {
 
 /**
  * The values in a configuration file that apply to one command: those in the section of the verb, then those in the
- * section of the noun, then the top-level values. Sections under the old and the new spelling both apply.
+ * section of the noun, then the top-level values.
  */
 export class FileOptions {
   readonly #path: string
@@ -33,11 +32,10 @@ export class FileOptions {
   /** Throws `InvalidOption` if anything in the file is wrong, even in the section of another command. */
   constructor({ path, entries }: ConfigFile, acting: Command) {
     this.#path = path
-    const spellings = [pathOf(acting), ...otherSpellingsOf(pathOf(acting))]
-    this.#ownOptions = spellings.flatMap((spelling) => ownOptions[spelling] ?? [])
-    const words = spellings.map((spelling) => spelling.split(' '))
-    const ofVerb = words.flatMap(([noun = '', verb]) => (verb ? [sectionIn(sectionIn(entries, noun), verb)] : []))
-    this.#sections = [...ofVerb, ...words.map(([noun = '']) => sectionIn(entries, noun)), entries]
+    this.#ownOptions = ownOptions[pathOf(acting)] ?? []
+    const [noun = '', verb] = pathOf(acting).split(' ')
+    const ofNoun = sectionIn(entries, noun)
+    this.#sections = [...(verb === undefined ? [] : [sectionIn(ofNoun, verb)]), ofNoun, entries]
     this.#check(programOf(acting), entries)
   }
 

@@ -242,7 +242,7 @@ function warnOfIsolation({ id }: Peer): void {
 /** A namespace needs no creation, so a mistyped name would go unnoticed. */
 async function warnIfUnknown(peer: Peer, namespace: string): Promise<void> {
   await peer.namespaces.get(namespace).catch((error: unknown) => {
-    // An earlier release, or a user with few permissions, gives another error, which says nothing about the name.
+    // A user with few permissions gets another error, which says nothing about the name.
     if (isError(error, 'InvalidOption')) warn(`there is no namespace ${namespace} yet`)
     else tellIfUnexpected(error)
   })

@@ -1,6 +1,5 @@
 /** Suggests our command for a name that other tools use (kcat, nats, redis-cli, rabbitmqadmin). */
 import type { Command } from 'commander'
-import { isOldSpelling } from '../old/spellings.ts'
 
 const nouns = ['topic', 'queue', 'log', 'exchange', 'group', 'peer', 'user', 'namespace']
 
@@ -16,12 +15,15 @@ const meant: Readonly<Record<string, string[]>> = {
   up: ['run', 'serve', 'server', 'start'],
   pub: ['emit', 'produce', 'publish'],
   sub: ['listen', 'read', 'subscribe', 'tail'],
-  'topic list': ['list', 'ls', 'stream', 'streams', 'topics list', 'topics ls'],
+  'topic list': ['list', 'ls', 'stream', 'streams', 'topics'],
+  'topic set': ['topics set'],
   'topic create': ['topics add', 'topics create'],
-  'topic show': ['topics describe', 'topics info'],
-  'topic delete': ['delete', 'rm', 'topics del', 'topics delete', 'topics remove'],
-  'group list': ['consumer', 'consumers'],
-  'group delete': ['groups delete', 'groups remove'],
+  'topic show': ['topics describe', 'topics info', 'topics show'],
+  'topic delete': ['delete', 'rm', 'topics del', 'topics delete', 'topics remove', 'topics rm'],
+  'group list': ['consumer', 'consumers', 'groups'],
+  'group delete': ['groups delete', 'groups remove', 'groups rm'],
+  'queue show': ['queue stats'],
+  'user list': ['users'],
   'queue list': ['queues'],
   'queue send': ['enqueue', 'push', 'queue add', 'queue pub', 'queue publish', 'send'],
   'queue receive': ['dequeue', 'get', 'pop', 'queue get', 'queue pop', 'receive'],
@@ -39,7 +41,7 @@ const meant: Readonly<Record<string, string[]>> = {
   request: ['ask', 'req'],
   respond: ['reply'],
   status: ['info'],
-  'peer list': ['members', 'nodes'],
+  'peer list': ['members', 'nodes', 'peers'],
   top: ['monitor'],
   doctor: ['check', 'ping'],
 }
@@ -50,24 +52,19 @@ const ofAllNouns = nouns.flatMap((noun) =>
   ),
 )
 
-/** Maps a name of another tool to our command. `meant` overrides `verbs`, and old spellings are left out. */
+/** Maps a name of another tool to our command. `meant` overrides `verbs`. */
 export const commandsElsewhere = new Map(
   [...ofAllNouns, ...Object.entries(meant)].flatMap(([here, elsewhere]) =>
-    elsewhere.filter((name) => !isOldSpelling(name)).map((name) => [name, here] as const),
+    elsewhere.map((name) => [name, here] as const),
   ),
 )
 
 /** Returns an error message if `args` start with a command that has another name here, or with `peer set`. */
-export function suggestionFor(
-  program: Command,
-  [first = '', second = '', ...rest]: readonly string[],
-): string | undefined {
+export function suggestionFor(program: Command, [first = '', second = '']: readonly string[]): string | undefined {
   if (first === 'peer' && second === 'set')
     return "unknown command 'peer set': to change the name or settings of a peer, restart it with other options of `grapevine up`"
   const isKnown = program.commands.some((command) => command.name() === first)
-  // `groups delete` without further arguments lists the groups of a topic named `delete`.
-  const isTopic = first === 'groups' && rest.length === 0
-  const both = isTopic ? first : `${first} ${second}`
+  const both = `${first} ${second}`
   const name = commandsElsewhere.has(both) || isKnown ? both : first
   const here = commandsElsewhere.get(name)
   return here && `unknown command '${name}': did you mean \`grapevine ${here}\`?`

@@ -42,8 +42,7 @@ async function allLogs(peer: Peer): Promise<string[]> {
     .then(
       () => true,
       (error) => {
-        // A peer of an earlier version refuses the name.
-        if (isError(error, 'NoLog') || isError(error, 'InvalidTopic')) return false
+        if (isError(error, 'NoLog')) return false
         throw error
       },
     )

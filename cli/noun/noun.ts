@@ -23,6 +23,6 @@ export function addNoun(program: Command, { name, description, verbs }: Noun): v
   for (const [word, verb] of Object.entries(verbs)) defineVerb(noun.command(word), verb)
 }
 
-export function defineVerb(command: Command, { description, mayCreateData, define }: Verb): Command {
+function defineVerb(command: Command, { description, mayCreateData, define }: Verb): Command {
   return addPlaceOptions(define(command.description(description)), mayCreateData ? folder : knownFolder)
 }

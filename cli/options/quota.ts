@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { Quota } from '../../node/index.ts'
 import { byteText } from '../output.ts'
 import { count, size } from './argument.ts'
-import { type Limit, orNone } from './keeping.ts'
+import { orNone } from './keeping.ts'
 
 export interface QuotaOptions<T> {
   maxQueues?: T
@@ -14,15 +14,11 @@ export interface QuotaOptions<T> {
 
 export function addQuotaOptions(command: Command, { takesNone = false } = {}): Command {
   const [number, bytes] = takesNone ? [orNone(count), orNone(size)] : [count, size]
-  return addCountOptions(command, number)
+  return command
+    .option('--max-queues <n>', 'the maximum number of queues. Commands with the token are not held to it', number)
+    .option('--max-connections <n>', 'the maximum number of client connections, on all peers together', number)
     .option('--max-storage <size>', 'refuse new messages while any peer stores this much, such as 10GB', bytes)
     .option('--max-rate <size>', 'how much clients may send to each peer per second, such as 5MB', bytes)
-}
-
-export function addCountOptions(command: Command, parse: (text: string) => Limit): Command {
-  return command
-    .option('--max-queues <n>', 'the maximum number of queues. Commands with the token are not held to it', parse)
-    .option('--max-connections <n>', 'the maximum number of client connections, on all peers together', parse)
 }
 
 export function quotaIn<T>(options: QuotaOptions<T>): Record<keyof Quota, T | undefined> {

@@ -10,12 +10,8 @@ import {
   withDialects,
 } from '../../node/serve.ts'
 
-/**
- * `all` leaves out the management API, because that API can read messages and delete queues. It leaves out the
- * newer protocols because existing command lines must keep working on a machine where their ports are taken.
- */
 const sets: Readonly<Record<string, readonly string[]>> = {
-  all: ['sqs', 'amqp'],
+  all: Object.keys(ports),
   activemq: ['openwire', 'stomp', 'mqtt', 'amqp'],
   everything: Object.keys(ports),
 }
@@ -24,7 +20,7 @@ const settings = ['name', 'advertise', 'users', 'cert', 'key', 'ca', 'dialect']
 /** Only these protocols tell their clients an address. */
 const advertising = ['kafka', 'pulsar', 'pulsar-admin']
 
-/** Parses a comma-separated list such as `all,kafka=HOST:PORT?plain&name=inside`, and adds it to `before`. */
+/** Parses a comma-separated list such as `sqs,kafka=HOST:PORT?plain&name=inside`, and adds it to `before`. */
 export function serving(text: string, before: readonly ListenerOptions[] = []): ListenerOptions[] {
   let all = [...before]
   for (const listener of text.split(',').flatMap(listenersIn)) {

@@ -10,7 +10,6 @@ const progressMs = 1_000
 export async function remove(
   name: string,
   options: PlaceOptions & { force?: boolean; timeout?: number },
-  jsonKey: string,
 ): Promise<void> {
   await withPeer(options, async ({ peer }, stop) => {
     const over = new AbortController()
@@ -20,7 +19,7 @@ export async function remove(
     if (member === undefined) {
       note('stopped waiting, but the data continues to move: `grapevine peer list` shows the state of the removal')
       process.exitCode = 1
-    } else if (options.json) await writeJson({ [jsonKey]: member.id })
+    } else if (options.json) await writeJson({ deleted: member.id })
     else note(`removed peer ${peerText(member)}`)
   })
 }

@@ -38,7 +38,7 @@ export class Decoder {
       for (const [source, all] of Map.groupBy(marked, sourceOf))
         for (const part of partsOf(all)) await this.#decode(source, part, decoded)
     } catch (error) {
-      // The records are worth more than their form, and a peer of an earlier release has no schemas.
+      // The records are worth more than their form.
       if (!isError(error)) throw error
       tell(`values are printed without their schemas: ${error.message}`)
       this.#isRaw = true

@@ -27,11 +27,10 @@ export async function purge(
     // Check before opening the queue, because opening turns a topic into a queue.
     if (!(await discover(async () => (await isQueue(peer, name)) || undefined, stop))) {
       if (!(await peer.topics()).some((topic) => topic.name === name)) throw notFound('queue', name)
-      const sentence = `${name} is a topic, not a queue, so nothing was removed. If it is a queue of an earlier release that has never had a consumer, run ${commandText('queue create', [name])} first`
+      const sentence = `${name} is a topic, not a queue, so nothing was removed. To use it as a queue, run ${commandText('queue create', [name])} first`
       throw new GrapevineError('InvalidOption', sentence, { option: 'queue' })
     }
     const queue = await openQueue(peer, name, {})
-    // A script is not asked, because scripts that were written for released versions purge without `--yes`.
     if (!yes && canAsk()) {
       const { records, inFlight } = await queue.stats()
       const count = keepInFlight ? records - inFlight : records

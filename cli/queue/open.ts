@@ -72,7 +72,7 @@ export function withExistingQueue<R>(
 export async function isQueue(peer: Peer, name: string): Promise<boolean> {
   const topic = (await peer.topics()).find((each) => each.name === name)
   if (topic?.kinds !== undefined) return true
-  // A queue has no topic before its first record, and releases before 0.3.0 store no kinds.
+  // A queue has no topic before its first record, and a nearly full registry stores no kinds.
   const isMeant = (queue: QueueSummary) => queue.name === name || (topic && queue.settings.deadLetter === name)
   if ((await peer.queues()).some(isMeant)) return true
   const bindings = (await peer.exchanges()).flatMap((exchange) => exchange.bindings)

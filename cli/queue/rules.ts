@@ -82,7 +82,5 @@ export function rulesChangeOf(options: RuleOptions): QueueRulesChange {
 /** Applies the rules among `options`, if any, and resolves with all rules of the queue. */
 export async function changeRules(queue: ByteQueue, options: RuleOptions): Promise<QueueRules> {
   const change = rulesChangeOf(options)
-  if (Object.values(change).some((value) => value !== undefined)) return queue.configure(change)
-  // A running peer of version 0.1.0 does not know rules.
-  return queue.configure().catch(() => ({}))
+  return Object.values(change).some((value) => value !== undefined) ? queue.configure(change) : queue.configure()
 }

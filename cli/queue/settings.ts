@@ -8,7 +8,7 @@ const queueVisibility =
   "set the queue's visibility timeout: how long a consumer has to acknowledge a message before it is redelivered (default for a new queue: 30s). The new value stays in effect for all consumers"
 
 /** Adds the settings that commands which send and receive also accept. A given setting changes the queue. */
-export function addBasicSettings(command: Command, { isHidden = false, visibility = queueVisibility } = {}): Command {
+export function addBasicSettings(command: Command, { visibility = queueVisibility } = {}): Command {
   const settings = [
     new Option('--visibility <duration>', visibility).argParser(period),
     new Option(
@@ -29,7 +29,7 @@ export function addBasicSettings(command: Command, { isHidden = false, visibilit
       "for a new queue: `log` confirms and delivers only with a majority of the replicas, in one order. `classic` stays available in a network partition (default: the namespace's engine, or classic)",
     ).choices(['classic', 'log']),
   ]
-  for (const setting of settings) command.addOption(setting.hideHelp(isHidden))
+  for (const setting of settings) command.addOption(setting)
   return command
 }
 
@@ -54,7 +54,7 @@ export function addAllSettings(command: Command): Command {
     .option('--max-length <n>', 'the maximum number of waiting messages, or 0 for no limit (default: 0)', count)
     .option(
       '--max-bytes <size>',
-      'the maximum total size of the waiting messages, or 0 for no limit (default: 0). The size limit of `grapevine up --max-bytes` applies in addition',
+      'the maximum total size of the waiting messages, or 0 for no limit (default: 0)',
       sizeOrZero,
     )
     .addOption(new Option('--overflow <policy>', overflow).choices(['drop-head', 'reject-publish']))

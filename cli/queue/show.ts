@@ -27,7 +27,7 @@ async function withAllCounts(peer: Peer, namespace: string | undefined): Promise
   })
 }
 
-/** Keyed by the names that the command uses. Empty for a peer of an earlier release, which has no inventory. */
+/** Keyed by the names that the command uses. Empty if the peer refuses the user its inventory. */
 async function inventoryOf(peer: Peer, namespace: string | undefined): Promise<Map<string, InventoryQueue>> {
   const { queues = [] } = (await peer.inventory({ namespace }).catch(expecting('ApiFailed'))) ?? {}
   return new Map(queues.map((queue) => [namespace === undefined ? queue.storedName : queue.name, queue]))
@@ -43,7 +43,7 @@ export function queueTable(queues: readonly Omit<QueueSummary, 'members'>[]): st
 export async function show(name: string, options: PlaceOptions): Promise<void> {
   await withExistingQueue(name, options, async (queue, { peer }) => {
     const [stats, rules, bindings] = [await queue.stats(), await changeRules(queue, {}), await bindingsOf(peer, name)]
-    // A peer of an earlier release lacks this route.
+    // A user may be allowed to see the queue, but not its endpoint.
     const push = await queue.pushStatus().catch(expecting('ApiFailed'))
     if (options.json) return writeJson({ ...stats, rules, bindings, push })
     const { oldestAgeMs, consumers = [] } = (await inventoryOf(peer, options.namespace)).get(name) ?? {}

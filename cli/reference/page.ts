@@ -1,7 +1,6 @@
 /** Generates the command reference from the same definitions as `--help`. */
 import type { Command, Option } from 'commander'
 import { examples, pathOf } from '../help/example.ts'
-import { isOldSpelling, oldSpellings } from '../old/spellings.ts'
 import { connectionHeading, generalHeading } from '../options/shared-options.ts'
 import { actionsOf } from '../program.ts'
 import { argumentTerm, optionTerm, prose, tableOf } from './markdown.ts'
@@ -27,20 +26,14 @@ const background: Readonly<Record<string, string>> = {
 const introduction = `This page lists every command with its arguments and options. \`grapevine COMMAND --help\` prints the same text. [Command line](command-line.md) explains the conventions that all commands follow, such as the format of a \`DURATION\`, \`SIZE\` or \`POSITION\`. [Concepts](../concepts/overview.md) defines the terms.`
 
 export function commandBlocks(program: Command): string[] {
-  const commands = actionsOf(program).filter((command) => !isOldSpelling(pathOf(command)))
+  const commands = actionsOf(program)
   const sections = [...Map.groupBy(commands, (command) => topOf(command).helpGroup().replace(/:$/, ''))]
   const contents = sections.map(([title, each]) => `- **${title}:** ${each.map(pathOf).map(linkTo).join(', ')}`)
   return [
     introduction,
-    [...contents, '- [Shared options](#shared-options) and [old spellings](#old-spellings)'].join('\n'),
+    [...contents, '- [Shared options](#shared-options) '].join('\n'),
     ...sections.flatMap(([title, each]) => sectionOf(title, each)),
     ...sharedOptionsOf(program, commands),
-    '## Old spellings',
-    'These spellings still work, with the same output on stdout and the same exit codes as before. The help does not list them. If you switch to the command in the right column, check its arguments and output, which can differ from those of the old spelling.',
-    tableOf(
-      ['Old spelling', 'Use instead'],
-      Object.entries(oldSpellings).map(([old, now]) => [`\`grapevine ${old}\``, now.map(linkTo).join(' or ')]),
-    ),
   ]
 }
 

@@ -1,5 +1,5 @@
 /** The verbs of `grapevine subject` that print something. */
-import { isError, type SubjectValue } from '../../node/index.ts'
+import type { SubjectValue } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { argumentOf } from '../input/text.ts'
 import { escaped, newline, note, table, tellIfUnexpected, write, writeJson } from '../output.ts'
@@ -59,17 +59,11 @@ export async function subscribers(options: PlaceOptions): Promise<void> {
 
 export async function bindings(options: PlaceOptions): Promise<void> {
   const [toQueues, toLogs] = await withPeer(options, ({ peer }) =>
-    Promise.all([peer.subjects().bindings(), peer.subjects().logBindings().catch(noneIfUnknown)]),
+    Promise.all([peer.subjects().bindings(), peer.subjects().logBindings()]),
   )
   if (options.json) return writeJson([...toQueues, ...toLogs])
   const rows = toQueues.map(({ filter, queue, where }) => [filter, queue, where ?? '-'])
   const logRows = toLogs.map(({ filter, log, where }) => [filter, log, where ?? '-'])
   if (rows.length > 0 || logRows.length === 0) await write(table(['FILTER', 'QUEUE', 'WHERE'], rows))
   if (logRows.length > 0) await write(table(['FILTER', 'LOG', 'WHERE'], logRows))
-}
-
-/** A peer of an earlier release has no bindings to logs. */
-function noneIfUnknown(error: unknown): never[] {
-  if (isError(error, 'ApiFailed') && error.data.status === 404) return []
-  throw error
 }

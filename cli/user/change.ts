@@ -35,9 +35,9 @@ export async function set(name: string, options: Options): Promise<void> {
   })
 }
 
-export async function remove(name: string, options: Options, jsonKey: string): Promise<void> {
+export async function remove(name: string, options: Options): Promise<void> {
   await withPeer(options, ({ peer }) => peer.users.remove(name))
-  if (options.json) await writeJson({ [jsonKey]: name })
+  if (options.json) await writeJson({ deleted: name })
   else note(`deleted user ${name}`)
 }
 

@@ -22,7 +22,6 @@ import { pulsarLimits } from './limits/pulsar.ts'
 import { pushLimits } from './limits/push.ts'
 import { queueLimits } from './limits/queue.ts'
 import { relayLimits } from './limits/relay.ts'
-import { retiredLimits } from './limits/retired.ts'
 import { schemaLimits } from './limits/schema.ts'
 import { secretLimits } from './limits/secret.ts'
 import { selectorLimits } from './limits/selector.ts'
@@ -64,5 +63,4 @@ export const limits = {
   ...stompLimits,
   ...subjectLimits,
   ...tenantLimits,
-  ...retiredLimits,
 } as const

@@ -41,7 +41,7 @@ import type { Connections } from './connections.ts'
 import type { DefinitionParts } from './definitions/kind.ts'
 import { Destinations } from './destinations.ts'
 import type { Endpoints } from './endpoints.ts'
-import { BrokerError, brokerErrors } from './errors.ts'
+import { BrokerError } from './errors.ts'
 import { Guard, requireQueueQuota } from './guard.ts'
 import { LocalSubjects } from './local-subjects.ts'
 import type { BrokerParts } from './parts.ts'
@@ -325,15 +325,15 @@ export class Broker {
     return this.#parts.queues.rules.setPolicy(namespace, name, policy, isOperator)
   }
 
-  /**
-   * Registers the schema of a protocol's queue settings, and a function that derives queue rules from the settings.
-   * Peers of version 0.1.0 store only the settings when they declare a queue, so such queues get their rules this way.
-   */
+  /** Registers the schema of a protocol's queue settings, and a function that derives queue rules from the settings. */
   adopt<S>(protocol: string, shape: z.ZodType<S>, rulesOf: (namespace: string, settings: S) => Rules): void {
     const reader = (queue: TopicName, text: string) => rulesOf(namespaceOf(queue), shape.parse(JSON.parse(text)))
-    // After a failure, the rules are derived again the next time that each queue is used.
-    this.#parts.queues.rules.catalog
-      .adopt(protocol, shape, reader)
-      .catch(this.clock.tasks.reporting('derive the rules of queues', brokerErrors))
+    this.queueRegistry.expect(protocol, shape)
+    this.#parts.queues.rules.deriver.addReader(protocol, reader)
+  }
+
+  /** Resolves when a queue that has only a protocol's settings has got its rules. */
+  deriveRules(queue: TopicName): Promise<void> {
+    return this.#parts.queues.rules.deriver.derive(queue)
   }
 }

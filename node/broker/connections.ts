@@ -56,7 +56,6 @@ export const consumerInfo = ofChannel.extend({
   queue: z.string(),
   isExclusive: z.boolean(),
   acknowledges: z.boolean(),
-  // Earlier releases send none of the following fields.
   priority: z.number().optional(),
   /** How long the client may take to acknowledge a message. 0 means no limit. */
   timeoutMs: z.number().optional(),

@@ -1,7 +1,6 @@
 /**
  * Lists, creates, configures and deletes the namespaces of the cluster. Clients may use a namespace without creating
  * it, so a namespace also exists while it has contents or a quota. `create` writes the registry entry `namespace/NAME`.
- * Peers of earlier versions store and forward that entry, but do not interpret it.
  */
 import { z } from 'zod'
 import { optionError } from '../base/errors.ts'

@@ -215,7 +215,7 @@ export class QueueCatalog {
     const { catalog, usage } = this.#parts.queues.rules
     const shared = catalog.isDeclared(stored) ? undefined : await this.#findTemporary(stored)
     if (shared !== undefined) return this.#temporaryQueue(name, shared)
-    await catalog.addRules(stored)
+    await this.#parts.queues.rules.deriver.derive(stored)
     await usage.decided(stored)
     return catalog.has(stored) ? this.#durableQueue(stored) : undefined
   }

@@ -23,7 +23,6 @@ export const rightsEntries = 'rights/'
  */
 export const administratorEntries = 'administrator/'
 
-/** Earlier releases ignore `isReadOnly`, and see a user without a role and without permissions. */
 export const userRecord = z.object({ isAdministrator: z.boolean(), isReadOnly: z.boolean().optional() })
 export type Role = z.infer<typeof userRecord>
 

@@ -97,7 +97,7 @@ export class MeshUsers implements Users {
   async setCredentials(name: string, { hash, secret, scram = {} }: Credentials): Promise<void> {
     await this.#find(name)
     const { sha256, sha512 } = scram
-    // Earlier releases read SCRAM keys only from the password's entry, which has both or none.
+    // The password's entry has both SCRAM keys or none.
     const record = hash && { hash, secret, scram: sha256 && sha512 && { sha256, sha512 } }
     await this.#put(entryNameOf(passwordEntries, name), record, this.accounts.changedAt(name))
     if (record?.scram === undefined && (sha256 ?? sha512) !== undefined)
@@ -168,7 +168,7 @@ export class MeshUsers implements Users {
     await this.#put(entryNameOf(administratorEntries, name), { isAdministrator: administrator }, since)
   }
 
-  /** The role never hides permissions, because earlier releases would ignore the role and honour the permissions. */
+  /** The role never hides permissions. */
   async setReadOnly(name: string, readOnly: boolean): Promise<void> {
     if (typeof readOnly !== 'boolean') throw invalidArgument('readOnly', readOnly, 'true or false')
     const { since, isReadOnly, isAdministrator, namespaces } = await this.#find(name)

@@ -121,7 +121,6 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
       where: this.#where,
       concurrency: this.#concurrency === Number.POSITIVE_INFINITY ? unlimited : this.#concurrency,
     }
-    // Older peers ignore `?batches`, and send each record in a separate message.
     return { path: '/v1/consume?batches', first }
   }
 
@@ -129,7 +128,6 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
     const message = parseJson(text, peerMessage)
     switch (message.type) {
       case 'batches':
-        this.#settlements.onBatches()
         return
       case 'done':
         this.#settlements.onDone(message.id)

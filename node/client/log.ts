@@ -128,7 +128,7 @@ export class RemoteLog<T> implements Log<T> {
     })
   }
 
-  #appendBatch(given: readonly EncodedRecord[], options: BatchOptions): Promise<boolean> {
+  #appendBatch(given: readonly EncodedRecord[], options: BatchOptions): Promise<void> {
     this.#owner.assertOpen()
     const records = given.map(({ value, ...record }) => ({ ...record, value: base64Of(value) }))
     const sending = Promise.resolve(this.#lastAppend)
@@ -147,7 +147,7 @@ export class RemoteLog<T> implements Log<T> {
   async #sendBatch(
     records: OutgoingLogRecord<string>[],
     { partition, timeoutMs, atomic }: BatchOptions,
-  ): Promise<boolean> {
+  ): Promise<void> {
     this.#owner.assertConnected()
     const isKeyless = partition === undefined && records.every(({ key }) => key === undefined)
     if (isKeyless && this.#partition === undefined) {
@@ -158,10 +158,7 @@ export class RemoteLog<T> implements Log<T> {
     try {
       const options = { partition: isKeyless ? this.#partition : partition, timeoutMs, atomic }
       await this.#owner.link.ask('POST /v1/log/append-many', { log: this.name, records, ...options })
-      return true
     } catch (error) {
-      // A peer of the second release (98695bed) lacks this route. The caller then appends the records one by one.
-      if (isError(error, 'ApiFailed') && error.data.status === 404) return false
       if (isError(error, 'InvalidOption')) this.#partition = undefined
       throw error
     }

@@ -98,7 +98,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   async send(value: T, options: SendOptions = {}): Promise<Receipt> {
     const { owner, checks } = this.#parts
     const receipt = await this.#send(value, options)
-    // The message is stored, so the send succeeds even on an earlier version, which lacks this route.
+    // The message is stored, so the send succeeds even if this request fails.
     if (checks.firstSends.mustReport(this.name, performance.now()))
       await owner.track(owner.ask('POST /v1/queue/mark', { queue: this.name })).catch(expecting(...apiErrors))
     return receipt
@@ -136,8 +136,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     }
     // The peer checks the permissions and quotas, and that no temporary queue has the name.
     return checks.marking(this.name, async () => {
-      // An earlier version lacks this route.
-      await owner.ask('POST /v1/queue/mark', { queue: this.name }).catch(expecting((error) => hasStatus(error, 404)))
+      await owner.ask('POST /v1/queue/mark', { queue: this.name })
     })
   }
 
@@ -208,14 +207,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const answer = await this.#track((link, options) =>
       link.askFrame('POST /v1/queue/receive', { ...asked, options }, signal),
     )
-    // The response is JSON instead of a binary message if it has no records, or if the peer runs an older version. An
-    // older peer needs a separate request for each acknowledgement.
-    if ('records' in answer)
-      return answer.records.map((record) => {
-        const { receipt = '', attempt = 1, fencingToken = 0, firstReceivedAt } = record
-        const settling = this.byReceipt(receipt)
-        return { fields: this.#fields(record), receipt, attempt, fencingToken, firstReceivedAt, settling }
-      })
+    // The response is JSON instead of a binary message if it has no records.
+    if ('records' in answer) return []
     const { head, body } = openFrame(buffer(answer), receivedHead)
     const { firstReceivedAt: times } = head
     return fieldsOf(head, body, this.name, this.#parts.codec).map((fields, at) => {
@@ -245,10 +238,9 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const max = Math.min(checkMax('browseQueue', options, browseMax), Number.MAX_SAFE_INTEGER)
     const found: Message<T>[] = []
     const ack = () => Promise.reject(notReceived(this.name))
-    // Omit an offset of 0, because older peers reject the `offset` field. Their responses have no `next` either.
-    let offset = from || undefined
+    let offset: number | undefined = from
     do {
-      const asked = { max: max - found.length, offset, where: options.where }
+      const asked: Omit<QueuePart, 'bytesMax'> = { max: max - found.length, offset, where: options.where }
       const { records, next } = await this.#ask('POST /v1/queue/browse', { ...this.#ref, ...asked })
       for (const record of records) found.push(new RemoteMessage<T>(this.#fields(record), ack))
       offset = next

@@ -34,9 +34,6 @@ export interface ResponderParts {
   handler: RequestHandler
 }
 
-/** Older peers do not send `ready`, so we assume that the responder is ready after this time. */
-const readyMs = 2 * limits.groupLeaseMs
-
 export class RemoteResponder implements Responder {
   readonly ready: Promise<void>
   readonly ended: Promise<void>
@@ -54,10 +51,7 @@ export class RemoteResponder implements Responder {
     this.ready = Promise.race([this.#ready.promise, this.ended])
     this.ready.catch(awaitedElsewhere)
     this.#stream = new Stream(parts.link, {
-      opening: () => {
-        setTimeout(() => this.#ready.resolve(), readyMs).unref()
-        return { path: '/v1/respond?ready', first: { topic: parts.topic, concurrency } }
-      },
+      opening: () => ({ path: '/v1/respond?ready', first: { topic: parts.topic, concurrency } }),
       onText: (text) => this.#onText(text),
       onFrame: () => {
         throw badRequest('a request is a text message')

@@ -51,7 +51,6 @@ export class Resume {
     this.#isPattern = hasWildcard(topic)
     this.#name = name
     this.#keepsOffsets = keepsOffsets
-    // Omit the field unless it is true, because older peers reject it.
     this.#marksEnd = marksEnd || undefined
     // Copy the Date, because the caller may modify it later.
     this.#from = from instanceof Date ? new Date(from) : from

@@ -87,7 +87,6 @@ class Connection<O extends object, R> {
   #unsent: Unsent<O>[] = []
   #ids = 0
   #channel: Promise<Channel> | undefined
-  #takesBatches = false
   #idle: NodeJS.Timeout | undefined
 
   constructor(owner: RemoteOwner, rule: SendingRule<O, R>) {
@@ -121,7 +120,7 @@ class Connection<O extends object, R> {
       // Skip records whose promises were already rejected, because the previous connection closed during this turn.
       const wanted = unsent.filter(({ id }) => this.#pending.has(id))
       const { field, isLike } = this.#rule
-      for (const batch of batchesOf(wanted, this.#takesBatches ? isLike : undefined)) {
+      for (const batch of batchesOf(wanted, isLike)) {
         const [{ id, to, options }] = batch as [Unsent<O>]
         const head = { id, ...options, ...(to !== this.#usual && { [field]: to }) }
         channel.write(
@@ -172,7 +171,6 @@ class Connection<O extends object, R> {
       this.#channel = undefined
       for (const id of [...this.#pending.keys()]) this.#take(id)?.reject(error)
     }
-    this.#takesBatches = false
     const channel = this.#connect(end)
     channel.catch(end)
     this.#channel = channel
@@ -185,7 +183,6 @@ class Connection<O extends object, R> {
     const opened = await this.#owner.link.open(this.#rule.path, {
       onText: (text) => {
         const message = parseJson(text, peerMessage)
-        if (message.type === 'batches') this.#takesBatches = true
         if (message.type === 'answers') for (const answer of message.answers) this.#onAnswer(answer as Taken<R>)
         if (message.type === 'receipt') this.#take(message.id)?.resolve(message.receipt as R)
         if (message.type === 'failed') this.#take(message.id)?.reject(errorOf(message.failure, 500))
@@ -203,16 +200,13 @@ class Connection<O extends object, R> {
   }
 }
 
-/**
- * Groups consecutive records that have the same destination and options into batches. Without `isLike`, each batch has
- * one record, because older peers accept only one record per message.
- */
-function* batchesOf<O>(unsent: Unsent<O>[], isLike?: (a: O, b: O) => boolean): Generator<Unsent<O>[]> {
+/** Groups consecutive records that have the same destination and options into batches. */
+function* batchesOf<O>(unsent: Unsent<O>[], isLike: (a: O, b: O) => boolean): Generator<Unsent<O>[]> {
   let batch: Unsent<O>[] = []
   let bytes = 0
   for (const one of unsent) {
     const [first = one] = batch
-    const isTogether = one.to === first.to && isLike?.(one.options, first.options) === true
+    const isTogether = one.to === first.to && isLike(one.options, first.options)
     const isFull = bytes >= limits.apiFrameBytes || batch.length === limits.batchRecordsMax
     if (batch.length > 0 && (!isTogether || isFull)) {
       yield batch

@@ -30,15 +30,9 @@ export class Settlements {
   #taken: number[] = []
   #acks = new Map<number, Pending>()
   #turn: NodeJS.Immediate | undefined
-  #takesBatches = false
 
   constructor(send: (message: object) => void) {
     this.#send = send
-  }
-
-  /** Called when the peer announces that it accepts several acknowledgements in one message on this connection. */
-  onBatches(): void {
-    this.#takesBatches = true
   }
 
   /**
@@ -54,7 +48,7 @@ export class Settlements {
 
   settle({ number, isAlone }: DeliveredRef, settlement: Settlement, makeLeaseLost: MakeLeaseLost): Promise<void> {
     const pending = { ...Promise.withResolvers<void>(), makeLeaseLost }
-    if (settlement.type === 'ack' && this.#takesBatches && !isAlone) {
+    if (settlement.type === 'ack' && !isAlone) {
       // Send a repeated acknowledgement in a separate message, so that the peer can reject it on its own.
       if (this.#acks.has(number) || this.#acks.size === limits.groupConcurrencyMax) this.flush()
       this.#acks.set(number, pending)
@@ -99,7 +93,6 @@ export class Settlements {
 
   onLost(reason: GrapevineError): void {
     this.#rejectAll(({ makeLeaseLost }) => makeLeaseLost(reason))
-    this.#takesBatches = false
   }
 
   fail(error: unknown): void {

@@ -188,7 +188,7 @@ export class RemoteTopic<T> implements Topic<T> {
   async configure(settings: TopicChange = {}): Promise<TopicSettings> {
     this.#owner.assertOpen()
     const { name: codec } = this.#codec
-    // Send the codec only if compaction needs it and it is not the default, because older peers reject the field.
+    // Only compaction needs the codec.
     const body = { topic: this.name, settings, ...(codec !== 'json' && settings.compact && { codec }) }
     return this.#owner.track(this.#owner.link.ask('POST /v1/topic/configure', body))
   }

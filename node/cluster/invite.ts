@@ -1,6 +1,6 @@
 /**
  * An invite is one string: a prefix followed by JSON in base64url. With `gv1-`, it has a peer's addresses and the
- * cluster secret. With `gv2-`, it has a ticket instead of the secret. Earlier releases reject that prefix.
+ * cluster secret. With `gv2-`, it has a ticket instead of the secret.
  */
 import { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'

@@ -4,7 +4,7 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'expire-only-what-a-client-has-opened',
     file: 'node/messaging/queue/rule-keeping.ts',
-    find: 'if (queues.memberOf(queue) === undefined && isKeptHere(queue))',
+    find: 'if (queues.memberOf(queue) === undefined && this.isKeptHere(queue))',
     replace: 'if (false)',
     why: 'after a restart, delayed jobs stay until a client looks at their queue',
   },

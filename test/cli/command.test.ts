@@ -101,7 +101,7 @@ story('what is published at one peer is read at another, byte for byte, with all
   assert.equal(Object.keys(records[0]), fields)
   assert.equal([records[0].key, records[0].headers, records[0].publisher], ['k', { a: 'b' }, one.id])
 
-  const [topic] = JSON.parse((await two.run(['topics', '--json'])).stdout.toString())
+  const [topic] = JSON.parse((await two.run(['topic', 'list', '--json'])).stdout.toString())
   assert.equal([topic.name, topic.records], ['bytes', 5])
   assert.match((await two.run(['friends'])).stdout.toString(), one.id)
 })
@@ -224,7 +224,11 @@ story('a reader is told where nobody has anything for it', async (here) => {
 })
 
 story('without a running peer a command is one itself: alone it says so, joined it works', async (here) => {
-  for (const command of [['pub', 'a', 'x'], ['pub', 'a', 'x', '--confirm', '0'], ['topics']]) {
+  for (const command of [
+    ['pub', 'a', 'x'],
+    ['pub', 'a', 'x', '--confirm', '0'],
+    ['topic', 'list'],
+  ]) {
     const lonely = await here.run([...command, ...alone])
     assert.is(lonely.code, 1)
     assert.match(lonely.stderr, 'no other peer')

@@ -17,13 +17,10 @@ test('the place of the cursor says what may stand there', () => {
   const values = (line: string) => at(line).candidates.map(({ value }) => value)
   assert.ok(['pub', 'queue', 'completion'].every((name) => values('').includes(name)))
   assert.equal(values('queue ').slice(0, 6), ['list', 'show', 'create', 'set', 'delete', 'send'])
-  assert.equal([values('').includes('topics'), values('queue ').includes('stats')], [false, false])
-  assert.equal(values('topics '), ['show', 'set', 'rm'])
-  assert.equal([at('queue stats ').names, at('user show ').names], ['queues', 'users'])
-  assert.equal(at('group seek orders '), at('groups seek orders '))
+  assert.equal([at('queue show ').names, at('user show ').names], ['queues', 'users'])
   assert.equal([at('sub a b ').names, at('pub a b ').names, at('queue ack ').names], ['topics', undefined, 'queues'])
-  assert.equal(at('groups seek orders '), { candidates: [], names: 'groups', topic: 'orders' })
-  assert.equal(values('groups seek orders work '), ['earliest', 'latest'])
+  assert.equal(at('group seek orders '), { candidates: [], names: 'groups', topic: 'orders' })
+  assert.equal(values('group seek orders work '), ['earliest', 'latest'])
   assert.equal(
     [values('pub a --codec '), values('sub --from = ')],
     [
@@ -33,8 +30,8 @@ test('the place of the cursor says what may stand there', () => {
   )
   assert.equal([at('sub --data ').paths, at('pub a --file ').paths], ['folders', 'files'])
   assert.ok(values('sub a -').includes('--last'))
-  // What was given is not offered again, unless it may be repeated; and not what help hides.
-  const again = values('queue purge a --json --join x --visibility 1m --')
+  // What was given is not offered again, unless it may be repeated.
+  const again = values('queue set a --json --join x --visibility 1m --')
   assert.equal(
     ['--json', '--join', '--visibility', '--quiet'].map((name) => again.includes(name)),
     [false, true, false, true],

@@ -76,7 +76,7 @@ test('the section of a command counts before those around it, and lists are repl
     queue:
       visibility: 1m
       send: { visibility: 2m, header: [a=1, b=2] }
-    groups:
+    group:
       max: 3
       dead: { max: 4 }
     top: { sort: [sent, lag] }
@@ -85,32 +85,28 @@ test('the section of a command counts before those around it, and lists are repl
   const send = await optionsWith(file, 'queue', 'send', 'jobs', 'x', '--join', 'dns:c')
   assert.equal([send.visibility, send.header, send.join], [120_000, { a: '1', b: '2' }, ['dns:c']])
   assert.equal([send.discovery, send.open, send.data], [false, true, join(homedir(), 'vine')])
-  const stats = await optionsWith(file, 'queue', 'stats', 'jobs', '--data', '/')
+  const stats = await optionsWith(file, 'queue', 'set', 'jobs', '--data', '/')
   assert.equal([stats.visibility, stats.join], [60_000, ['dns:a', 'dns:b']])
-  const max = async (name: string) => (await optionsWith(file, 'groups', name, 't', 'g', '--data', '/')).max
+  const max = async (name: string) => (await optionsWith(file, 'group', name, 't', 'g', '--data', '/')).max
   assert.equal([await max('dead'), await max('redrive')], [4, 3])
   assert.equal((await optionsWith(file, 'top', '--data', '/')).sort, ['sent', 'lag'])
-  const set = await optionsWith(fileIn(tools, 'keep: 3\ntopics: { set: { max-age: 7d } }'), 'topics', 'set', 'a')
+  const set = await optionsWith(fileIn(tools, 'keep: 3\ntopic: { set: { max-age: 7d } }'), 'topic', 'set', 'a')
   assert.equal([set.keep, set.maxAge], [undefined, 7 * 86_400_000])
   const up = await optionsWith(file, 'up')
   assert.equal([up.api, up.maxAge, up.mesh], ['127.0.0.1:7000', 30 * 86_400_000, '0123'])
 })
 
-test('a section applies to the old and the new spelling of its command', async (tools) => {
+test('a section applies to its noun or verb, and some commands ignore a top-level value', async (tools) => {
   const text = `
     max-bytes: 1GB
-    topics: { set: { max-age: 7d } }
+    topic: { set: { max-age: 7d } }
     group: { max: 3, dead: { max: 4 } }
-    users: { namespace: shop }`
+    user: { namespace: shop }`
   const file = fileIn(tools, text)
-  for (const noun of ['topic', 'topics']) {
-    const { maxAge, maxBytes } = await optionsWith(file, noun, 'set', 'a')
-    assert.equal([maxAge, maxBytes], [7 * 86_400_000, undefined])
-  }
-  for (const noun of ['group', 'groups']) {
-    const max = async (verb: string) => (await optionsWith(file, noun, verb, 't', 'g')).max
-    assert.equal([await max('dead'), await max('redrive')], [4, 3])
-  }
+  const { maxAge, maxBytes } = await optionsWith(file, 'topic', 'set', 'a')
+  assert.equal([maxAge, maxBytes], [7 * 86_400_000, undefined])
+  const max = async (verb: string) => (await optionsWith(file, 'group', verb, 't', 'g')).max
+  assert.equal([await max('dead'), await max('redrive')], [4, 3])
   assert.is((await optionsWith(file, 'user', 'clear-permissions', 'ann')).namespace, 'shop')
   assert.is((await optionsWith(file, 'queue', 'create', 'jobs')).maxBytes, undefined)
 })

@@ -83,7 +83,7 @@ test(
     await until(async () => (await causes()).includes('nobody-works'), 30_000)
     assert.match((await peer.run(['doctor'])).stdout.toString(), 'and 1 record is waiting.')
 
-    await ok(peer.run(['queue', 'stats', 'jobs', '--max-receives', '1']))
+    await ok(peer.run(['queue', 'set', 'jobs', '--max-receives', '1']))
     await ok(peer.run(['queue', 'send', 'jobs', 'one']))
     const { stdout } = await ok(peer.run(['queue', 'receive', 'jobs', '--wait', '20s', '--json']))
     await ok(peer.run(['queue', 'ack', 'jobs', JSON.parse(stdout.toString()).receipt, '--nack']))
@@ -159,7 +159,6 @@ test('a doctor names what cannot be prepared on any machine', () => {
     ['disk-full'],
   )
   assert.match(full[0]?.advice ?? '', /--max-age or --max-bytes/)
-  assert.equal(causes({ freeBytes: 1_000 }), ['disk-nearly-full'])
   const voters = ['a', 'b', 'c'].map((id) => ({ peer: id as PeerId, isThere: id === 'a' }))
   const partition = { partition: 0, leader: undefined, term: 1, copies: [], end: 1 }
   const log = { name: 'accounts', partitions: 1, replicas: 3 as const, isReadOnly: false, groups: [] }

@@ -39,7 +39,7 @@ test(
     assert.equal(linesOf((await ok(peer.run(read))).stdout), ['21'])
     const work = ['consume', 'readings', '--group', 'work', '--from', '30d', '--count', '1', '--idle', '30d']
     assert.equal(linesOf((await ok(peer.run(work))).stdout), ['21'])
-    await ok(peer.run(['groups', 'seek', 'readings', 'work', '30d']))
+    await ok(peer.run(['group', 'seek', 'readings', 'work', '30d']))
     await ok(peer.run(['queue', 'send', 'reminders', 'pay', '--delay', '30d', '--expires', '60d']))
     await ok(peer.run(['queue', 'send', 'reminders', 'now']))
     const got = await ok(peer.run(['queue', 'receive', 'reminders', '--wait', '30d']))

@@ -75,9 +75,8 @@ test('commands with the same job have the same options', () => {
     ['pub, log append', '--key --key-field'],
     ['pub, queue send', '--confirm'],
     ['sub, log read', '--from --last --offset --key --count --idle --timeout --raw'],
-    ['sub, log read, queue browse, queue receive', '--where --format --count'],
+    ['sub, log read, queue browse, queue receive', '--where --format'],
     ['consume, log consume', '--group --from'],
-    ['topic create, log create', '--replicas'],
     [
       'consume, queue consume, log consume',
       '--exec --format --concurrency --count --idle --max-receives --dead-letter',
@@ -108,9 +107,9 @@ test(
     assert.equal([late.code, /stopped after [01] of 2/.test(late.stderr)], [1, true])
     assert.is(await out('log consume l --group g --from earliest --count 1 --format %p:%k'), '0:a')
     assert.match((await peer.run('sub l --idle 3s'.split(' '))).stderr, /l is a log.*log read l/)
-    assert.is(JSON.parse(await out('topic create t --replicas 2 --json')).keep, 2)
+    assert.is(JSON.parse(await out('topic create t --keep 2 --json')).keep, 2)
     await out('queue send q one two --header a=b')
-    assert.is(await out('queue browse q --count 1 --format %s:%h'), 'one:a=b')
+    assert.is(await out('queue browse q --max 1 --format %s:%h'), 'one:a=b')
     assert.is(await out('queue receive q --wait 20s --ack --format %S'), '3')
     assert.is((await peer.run('queue send q two --confirm 1 --timeout 1s'.split(' '))).code, 1)
   },

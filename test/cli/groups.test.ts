@@ -1,4 +1,4 @@
-/** `grapevine groups` as its users run it. */
+/** `grapevine group` as its users run it. */
 import * as assert from 'uvu/assert'
 import { linesOf, Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
@@ -11,7 +11,7 @@ test(
   async (tools) => {
     const here = new Neighbourhood(tools)
     const peer = await here.up('only', ['--no-discovery'])
-    const dead = async () => linesOf((await ok(peer.run(['groups', 'dead', 'flights', 'work']))).stdout)
+    const dead = async () => linesOf((await ok(peer.run(['group', 'dead', 'flights', 'work']))).stdout)
     await ok(peer.run(['pub', 'flights', 'one', 'two']))
     const consume = ['consume', 'flights', '--group', 'work', '--from', 'earliest', '--count']
     await ok(peer.run([...consume, '2', '--max-receives', '1', '--exec', 'grep -q one']))
@@ -23,7 +23,7 @@ test(
     const queues = async () => (await peer.client.queues()).map(({ name }) => String(name))
     assert.not((await queues()).includes('flights'))
 
-    const { stderr } = await ok(peer.run(['groups', 'redrive', 'flights', 'work']))
+    const { stderr } = await ok(peer.run(['group', 'redrive', 'flights', 'work']))
     assert.match(stderr, 'resent 1 dead letter')
     const { stdout } = await ok(peer.run([...consume, '1']))
     assert.equal([linesOf(stdout), await dead()], [['two'], []])

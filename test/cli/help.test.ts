@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { examples, pathOf } from '../../cli/help/example.ts'
 import { commandsElsewhere, suggestionFor } from '../../cli/help/suggestion.ts'
-import { isOldSpelling, oldSpellings } from '../../cli/old/spellings.ts'
 import { actionsOf, grapevine } from '../../cli/program.ts'
 import { Neighbourhood } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
@@ -36,7 +35,7 @@ test('every command has examples, which it accepts and which say its name', asyn
   const program = grapevine()
   const paths = actionsOf(program).map(pathOf)
   assert.equal(
-    paths.filter((path) => examples[path] === undefined && !isOldSpelling(path)),
+    paths.filter((path) => examples[path] === undefined),
     [],
   )
   const called: string[] = []
@@ -66,28 +65,11 @@ test('commands of other tools lead to those of this one', () => {
   for (const path of paths) assert.is(suggestionFor(program, path.split(' ')), undefined)
 })
 
-test('the help groups the commands by noun, and hides the old spellings', () => {
+test('the help groups the commands by noun', () => {
   const program = grapevine()
   const help = program.helpInformation()
   assert.match(help, /^Queues:\n {2}queue +list, show, create, set, delete, send/m)
-  const shown = [program, ...program.commands].flatMap((each) => each.createHelp().visibleCommands(each))
-  const paths = actionsOf(program).map(pathOf)
-  for (const [old, now] of Object.entries(oldSpellings)) {
-    assert.not(
-      shown.some((command) => pathOf(command) === old),
-      old,
-    )
-    for (const path of now) assert.ok(paths.includes(path), path)
-  }
   assert.match(suggestionFor(program, ['peer', 'set', 'one']) ?? '', 'grapevine up')
-})
-
-test('queue purge does not offer settings, and takes them as before', () => {
-  const purge = grapevine()
-    .commands.find((command) => command.name() === 'queue')
-    ?.commands.find((command) => command.name() === 'purge')
-  assert.not.match(purge?.helpInformation() ?? '', '--visibility')
-  assert.ok(purge?.options.some(({ long }) => long === '--visibility'))
 })
 
 test(
@@ -101,7 +83,7 @@ test(
     }
     assert.equal(await run('pub', 'a', 'x'), [0, '', ''])
     assert.equal(await run('sub', 'a', '--last', '1', '--count', '1'), [0, 'x\n', ''])
-    assert.equal(await run('groups', 'dead', 'a', 'g').then(([code]) => code), 2)
+    assert.equal(await run('group', 'dead', 'a', 'g').then(([code]) => code), 2)
     const [code, , said] = await run('pub', 'a', '{', '--codec', 'json')
     assert.is(code, 1)
     assert.match(String(said), 'is not JSON')

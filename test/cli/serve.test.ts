@@ -13,7 +13,9 @@ const test = suite('cli')
 
 test('protocols are asked for by name, with an address or all together', () => {
   assert.equal(serving('sqs'), [{ protocol: 'sqs' }])
-  assert.equal(serving('all, sqs=127.0.0.1:1'), [{ protocol: 'sqs', listen: '127.0.0.1:1' }, { protocol: 'amqp' }])
+  const [first, ...others] = serving('all, sqs=127.0.0.1:1')
+  assert.equal([first, others], [{ protocol: 'sqs', listen: '127.0.0.1:1' }, serving('everything').slice(1)])
+  assert.is(others.length, 9)
   for (const wrong of ['', 'sqs,', 'SQS', 'constructor', 'all=127.0.0.1:1'])
     assert.throws(
       () => serving(wrong),
@@ -25,7 +27,7 @@ test('protocols are asked for by name, with an address or all together', () => {
 test('a protocol can have several listeners, and each takes the common options that it does not rule out', () => {
   const given = serving(
     'kafka=[::]:9092?cert=c&key=k,kafka=[::]:1?plain&anonymous',
-    serving('all=[::]?plain,kafka=[::]'),
+    serving('sqs=[::]?plain,amqp=[::]?plain,kafka=[::]'),
   )
   const [users, tls] = ['users', { cert: 'cert', key: 'key' }]
   assert.equal(JSON.parse(JSON.stringify(withDefaults(given, { users, tls, advertise: 'here' }))), [

@@ -21,7 +21,7 @@ test(
     const here = new Neighbourhood(tools)
     const peer = await here.up('only', ['--no-discovery'])
     const set = async (...args: string[]) =>
-      JSON.parse((await ok(peer.run(['topics', 'set', 'audit', '--json', ...args]))).stdout.toString())
+      JSON.parse((await ok(peer.run(['topic', 'set', 'audit', '--json', ...args]))).stdout.toString())
     const retention = { maxAgeMs: 604_800_000, maxBytes: 1e9, maxRecords: 500 }
     const all = ['--max-age', '7d', '--max-bytes', '1GB', '--max-records', '500', '--keep', '3']
     assert.equal(await set(...all), { retention, keep: 3 })
@@ -29,11 +29,11 @@ test(
     assert.is((await set('--compact')).compact, true)
     assert.is((await set('--no-compact')).compact, undefined)
     await ok(peer.run(['pub', 'audit', 'x']))
-    const shown = JSON.parse((await ok(peer.run(['topics', 'show', 'audit', '--json']))).stdout.toString())
+    const shown = JSON.parse((await ok(peer.run(['topic', 'show', 'audit', '--json']))).stdout.toString())
     assert.equal([shown.name, shown.records, shown.settings.retention.maxRecords, shown.groups], ['audit', 1, 500, []])
-    const unclear = await peer.run(['topics', 'set', 'audit', '--max-age', '30'])
+    const unclear = await peer.run(['topic', 'set', 'audit', '--max-age', '30'])
     assert.equal([unclear.code, unclear.stderr.includes('30d')], [2, true])
-    assert.is((await peer.run(['topics', 'show', 'other'])).code, 2)
+    assert.is((await peer.run(['topic', 'show', 'other'])).code, 2)
   },
   slow,
 )
@@ -52,23 +52,23 @@ test(
     const topics = async () => (await two.client.topics()).map(({ name }) => String(name))
     await ok(one.run(['pub', 'orders', 'x']))
     await ok(one.run(['queue', 'send', 'jobs', 'x', 'y']))
-    await ok(one.run(['topics', 'set', 'unused']))
+    await ok(one.run(['topic', 'set', 'unused']))
 
     const consumer = two.start(['consume', 'orders', '--group', 'work', '--from', 'earliest'])
     const members = async () => (await one.client.groups('orders'))[0]?.members.length
     await until(async () => (await members()) === 1, 20_000, 'the other peer knows the consumer')
-    await refused(/group work on orders has 1 consumer: give --yes/, 'groups', 'rm', 'orders', 'work')
-    await refused(/orders has 1 record, 1 consumer in group work: give --yes/, 'topics', 'rm', 'unused', 'orders')
-    await refused(/queue jobs has 2 messages/, 'queue', 'rm', 'jobs')
-    await refused(/there is no topic ordres/, 'topics', 'rm', 'ordres', 'orders', '--yes')
+    await refused(/group work on orders has 1 consumer: give --yes/, 'group', 'delete', 'orders', 'work')
+    await refused(/orders has 1 record, 1 consumer in group work: give --yes/, 'topic', 'delete', 'unused', 'orders')
+    await refused(/queue jobs has 2 messages/, 'queue', 'delete', 'jobs')
+    await refused(/there is no topic ordres/, 'topic', 'delete', 'ordres', 'orders', '--yes')
     assert.ok((await topics()).includes('orders'))
 
-    await ok(one.run(['groups', 'rm', 'orders', 'work', '--yes']))
+    await ok(one.run(['group', 'delete', 'orders', 'work', '--yes']))
     const ended = await consumer.ended
     assert.equal([ended.code, linesOf(ended.stdout)], [1, ['x']])
-    await ok(one.run(['queue', 'rm', 'jobs', '--yes']))
-    await ok(one.run(['topics', 'rm', 'unused']))
-    const { stdout } = await ok(one.run(['topics', 'rm', 'orders', '--yes', '--json']))
+    await ok(one.run(['queue', 'delete', 'jobs', '--yes']))
+    await ok(one.run(['topic', 'delete', 'unused']))
+    const { stdout } = await ok(one.run(['topic', 'delete', 'orders', '--yes', '--json']))
     assert.is(stdout.toString(), '{"deleted":"orders"}\n')
     const left = async () => (await topics()).filter((name) => ['orders', 'jobs', 'unused'].includes(name)).length === 0
     await until(left, 20_000, 'the other peer has deleted them too')
@@ -86,7 +86,7 @@ else
       const peer = await here.up('only', ['--no-discovery'])
       await ok(peer.run(['pub', 'orders', 'x']))
       const answer = async (typed: string) => {
-        const command = `'${process.execPath}' '${main}' topics rm orders --data '${peer.data}'`
+        const command = `'${process.execPath}' '${main}' topic delete orders --data '${peer.data}'`
         const terminal = spawn('script', ['-qec', command, '/dev/null'])
         tools.use(() => void terminal.kill())
         terminal.stdout.once('data', () => terminal.stdin.write(typed))

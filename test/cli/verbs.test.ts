@@ -52,7 +52,7 @@ test(
 )
 
 test(
-  'a group on a log is created without using up a delivery, and old spellings still see only topics',
+  'a group on a log is created without using up a delivery',
   async (tools) => {
     const { here, peer, client, run, printed, refused } = await setUp(tools)
     const log = client.namespace('shop').log('accounts')
@@ -63,8 +63,6 @@ test(
     await ok(run(`group create accounts audit --from earliest ${inShop}`))
     assert.match(await printed(`group list ${inShop}`), /^accounts +audit +log +0 +0\/1 +1 /m)
     assert.match(await printed(`log show accounts ${inShop}`), /^groups +audit$/m)
-    assert.is(await printed(`groups --json ${inShop}`), '[]\n')
-    await refused(`groups rm accounts audit ${inShop}`, /there is no group audit/)
     const record = JSON.parse(await printed(`log consume accounts audit --count 1 --json ${inShop}`))
     assert.equal([record.offset, record.attempt], [0, 1])
 
@@ -74,7 +72,7 @@ test(
       linesOf((await here.run(['__complete', ...line.split(' '), '--data', peer.data, ''])).stdout)
     for (const [line, name] of [
       [`group show ${inShop}`, 'accounts'],
-      [`groups rm ${inShop} accounts`, 'audit'],
+      [`group delete ${inShop} accounts`, 'audit'],
       ['namespace show', 'shop'],
     ])
       await until(async () => (await complete(line)).includes(name), 20_000, `${line} completes ${name}`)

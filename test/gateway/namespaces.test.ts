@@ -78,8 +78,8 @@ test(
     assert.equal(namesIn(JSON.parse(await run('queue list --json --namespace shop'))), ['jobs'])
     assert.equal(JSON.parse(await run('queue list --json --namespace /')), [])
     assert.match(await run('queue browse jobs --namespace shop'), 'hello')
-    await run('users set-quota --namespace shop --max-queues 5')
-    assert.match(await run('users quotas'), /^shop +5 +-$/m)
+    await run('namespace set shop --max-queues 5')
+    assert.match(await run('namespace list'), /^shop .* 5 +-$/m)
   },
   { deadlineMs: 240_000 },
 )

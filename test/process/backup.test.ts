@@ -196,7 +196,7 @@ test(
     await restore('a')
     const rebuilt = await start(['a', 'd', 'e'])
     await ok(rebuilt[0].run(['log', 'recover', '--yes']))
-    for (const name of ['b', 'c']) await ok(rebuilt[0].run(['peers', 'remove', name, '--force']))
+    for (const name of ['b', 'c']) await ok(rebuilt[0].run(['peer', 'delete', name, '--force']))
     for (const peer of rebuilt) await assertHas(peer, settings, backedUp)
     await assertWorks(rebuilt, backedUp)
   },

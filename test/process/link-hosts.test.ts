@@ -97,7 +97,7 @@ for (const [tier, { count, faults }] of sizes(test, { count: 2, faults: 5 }, { c
       await hubs[2].wipe()
       await until(
         () =>
-          hubs[0].command(['peers', 'remove', id]).then(
+          hubs[0].command(['peer', 'delete', id]).then(
             () => true,
             () => false,
           ),

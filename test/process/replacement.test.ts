@@ -68,7 +68,7 @@ for (const { story, replaced, added, removed } of [short, full])
         if (how === 'stop') assert.is(await leaving.stop(), 0)
         if (how !== 'run' && how !== 'itself')
           await until(async () => (await next.status()).friends < peers.length - 1, 60_000)
-        await ok((how === 'itself' ? leaving : next).run(['peers', 'remove', leaving.name]))
+        await ok((how === 'itself' ? leaving : next).run(['peer', 'delete', leaving.name]))
         if (how !== 'kill') assert.is((await leaving.ended).code, 0)
         peers = peers.slice(1)
         await goesOn()
@@ -107,7 +107,7 @@ for (const { story, replaced, added, removed } of [short, full])
         }
       }
       assert.match(
-        (await ok(last.run(['peers']))).stdout.toString(),
+        (await ok(last.run(['peer', 'list']))).stdout.toString(),
         new RegExp(String.raw`^PEER.*\n${last.name} \(\w{6}\) +running +disk +jobs, news.* counter +yes\n$`),
       )
       await ok(last.run(['doctor']))
@@ -142,12 +142,12 @@ test(
     assert.match(doctor.stdout.toString(), /partition 0 of log accounts \(2 of 3\).*\n.*Not running: c /)
     await b.kill()
     await until(async () => (await a.client.shortfalls()).some(({ kind, has }) => kind === 'log' && has === 1), 30_000)
-    const refused = await a.run(['peers', 'remove', 'b'])
+    const refused = await a.run(['peer', 'delete', 'b'])
     assert.equal([refused.code, /log accounts.*log recover/.test(refused.stderr)], [1, true])
     const unasked = await a.run(['log', 'recover', 'accounts'])
     assert.equal([unasked.code, /continues at offset 1, and loses .* give --yes/.test(unasked.stderr)], [2, true])
     await ok(a.run(['log', 'recover', '--yes']))
-    for (const name of ['b', 'c']) await ok(a.run(['peers', 'remove', name]))
+    for (const name of ['b', 'c']) await ok(a.run(['peer', 'delete', name]))
     await ok(a.run(['log', 'append', 'accounts', '2', '--key', 'ann', '--expect', '0']))
     assert.is((await ok(a.run(['log', 'read', 'accounts', '--key', 'ann', '--linearizable']))).stdout.toString(), '2\n')
     await ok(a.run(['log', 'create', 'more']))

@@ -1,7 +1,6 @@
 /** The generated pages are current and complete. */
 import * as assert from 'uvu/assert'
 import { pathOf } from '../../cli/help/example.ts'
-import { isOldSpelling } from '../../cli/old/spellings.ts'
 import { actionsOf, grapevine } from '../../cli/program.ts'
 import { prose } from '../../cli/reference/markdown.ts'
 import { limits } from '../../node/base/limits.ts'
@@ -14,7 +13,7 @@ import { generatedPages } from './pages.ts'
 const test = suite('reference')
 const referenceText = textOf('docs/reference/commands.md')
 const program = grapevine()
-const commands = actionsOf(program).filter((command) => !isOldSpelling(pathOf(command)))
+const commands = actionsOf(program)
 
 function codeIn(text: string): string[] {
   return [...text.matchAll(/`([^`]+)`/g)].map(([, code = '']) => code)

@@ -1,20 +1,9 @@
 import type { PeerStatus } from '../types.ts'
 import type { Facts } from './facts.ts'
-import { type Finding, many, risk, wrong } from './finding.ts'
+import { type Finding, many, wrong } from './finding.ts'
 
-const MiB = 1024 * 1024
-const freeBytesMin = 256 * MiB
-
-export function diskFindings({ status, freeBytes }: Facts): Finding[] {
+export function diskFindings({ status }: Facts): Finding[] {
   const found = status === undefined ? [] : stateFindings(status)
-  if (status?.state !== 'full' && freeBytes !== undefined && freeBytes < freeBytesMin)
-    found.push(
-      risk(
-        'disk-nearly-full',
-        `The disk of the data directory has only ${(freeBytes / MiB).toFixed(1)} MiB free.`,
-        'Free some space before writes start to fail.',
-      ),
-    )
   const lost = status?.troubles.filter(({ type }) => type === 'damage-lost').length ?? 0
   if (lost > 0)
     found.push(

@@ -1,17 +1,12 @@
-/** Collects the facts that a diagnosis needs from a running peer. */
-import { statfs } from 'node:fs/promises'
-import { expecting, isSystemError } from '../tasks.ts'
 import type {
   Balance,
   ClusterInventory,
-  GroupSummary,
   LinkSummary,
   LogStatus,
   Member,
   MeshPeer,
   Peer,
   PeerStatus,
-  QueueSummary,
   Shortfall,
   TopicStatus,
 } from '../types.ts'
@@ -23,16 +18,11 @@ export interface Facts {
   inventory?: ClusterInventory | undefined
   /** The age of a backlog's oldest message from which the backlog counts as stuck. Default: `limits.stuckMs`. */
   stuckMs?: number | undefined
-  /** These two lists and `freeBytes` are read only from a peer of an earlier release, which has no inventory. */
-  groups?: GroupSummary[]
-  queues?: QueueSummary[]
   logs?: LogStatus[]
   links?: LinkSummary[]
   members?: Member[]
   shortfalls?: Shortfall[]
   balance?: Balance
-  /** Free space on the disk of the data directory. Undefined for a peer in memory. */
-  freeBytes?: number
   /** The time on this machine when the other peers reported their clocks. */
   at: number
 }
@@ -62,12 +52,7 @@ export async function gatherFacts(peer: Peer, time: Time): Promise<Facts> {
     orNone(async () => [await peer.balance()]),
     orNone(() => peer.links.list()),
   ])
-  const facts = { status, mesh, topics, logs, members, shortfalls, balance, links, at }
-  if (inventory !== undefined) return { ...facts, inventory }
-  const [groups, queues] = await Promise.all([peer.groups(), peer.queues()])
-  const disk = status.data === null ? undefined : await statfs(status.data).catch(expecting(isSystemError))
-  const freeBytes = disk && disk.bavail * (disk.frsize ?? disk.bsize)
-  return { ...facts, groups, queues, freeBytes }
+  return { status, mesh, topics, inventory, logs, members, shortfalls, balance, links, at }
 }
 
 /** Returns the shortfalls that still exist after `settleMs`. */
@@ -86,7 +71,6 @@ export async function logStatusesOf(peer: Peer): Promise<LogStatus[]> {
   return states.flatMap((state) => (state.status === 'fulfilled' ? [state.value] : []))
 }
 
-/** Peers of earlier versions cannot list members, shortfalls, logs or links. */
 async function orNone<T>(list: () => Promise<T[]>): Promise<T[]> {
   try {
     return await list()

@@ -10,7 +10,7 @@ export function logFindings({ logs = [], mesh = [], members = [] }: Facts): Find
     if (stuck.length === 0) return []
     const absent = stuck.flatMap(({ voters }) => voters.flatMap(({ peer, isThere }) => (isThere ? [] : [peer])))
     const peers = [...new Set(absent)].map((id) => peerText({ id, name: nameOf(id) }))
-    // Peers of earlier versions list no members.
+    // The list of members is empty if the call for it has failed.
     const canReturn =
       members.length === 0 || members.some(({ id, state }) => state !== 'running' && absent.includes(id))
     const numbers = stuck.map(({ partition }) => partition).join(', ')

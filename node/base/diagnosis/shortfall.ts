@@ -11,10 +11,8 @@ const subjects = {
 /** A finding names at most this many topics or partitions. */
 const namedMax = 3
 
-export function shortfallFindings({ shortfalls = [], members = [], queues = [], inventory }: Facts): Finding[] {
-  const queueNames = new Set<string>(
-    inventory?.queues.map(({ storedName }) => storedName) ?? queues.map(({ name }) => name),
-  )
+export function shortfallFindings({ shortfalls = [], members = [], inventory }: Facts): Finding[] {
+  const queueNames = new Set<string>(inventory?.queues.map(({ storedName }) => storedName))
   const isDiskLow = inventory?.peers.some(({ disk }) => disk !== undefined && disk.freeBytes < disk.freeBytesMin)
   return [...Map.groupBy(shortfalls, ({ kind }) => kind)].map(([kind, all]) => {
     const [cause, sentence] = subjects[kind]

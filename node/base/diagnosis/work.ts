@@ -1,20 +1,11 @@
 import type { Member } from '../types.ts'
 import { commandText } from '../wire/shell.ts'
-import { deadLetterFinding, unattendedFinding } from './backlog.ts'
 import type { Facts } from './facts.ts'
 import { type Finding, many, risk } from './finding.ts'
 
-export function workFindings({ groups = [], queues = [], inventory, status, members = [] }: Facts): Finding[] {
-  const classic = inventory?.queues.map(({ storedName: name, shouldMigrate }) => ({ name, shouldMigrate })) ?? queues
-  return [
-    ...loneFindings(status),
-    ...productionFindings(status, members),
-    ...classicFindings(classic.flatMap(({ name, shouldMigrate }) => (shouldMigrate ? name : []))),
-    ...groups.flatMap(({ name, topic, members, lag }) =>
-      members.length === 0 && lag ? unattendedFinding(name, topic, lag) : [],
-    ),
-    ...queues.flatMap(({ name, settings, dead }) => (dead ? deadLetterFinding(name, settings.deadLetter, dead) : [])),
-  ]
+export function workFindings({ inventory, status, members = [] }: Facts): Finding[] {
+  const classic = inventory?.queues.flatMap(({ storedName, shouldMigrate }) => (shouldMigrate ? storedName : []))
+  return [...loneFindings(status), ...productionFindings(status, members), ...classicFindings(classic ?? [])]
 }
 
 function loneFindings(status: Facts['status']): Finding[] {

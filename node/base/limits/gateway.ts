@@ -247,17 +247,8 @@ export const gatewayLimits = {
   /** The size of an HTTP request's headers, to which a login proxy adds its cookies. More gets status 431. */
   httpHeaderBytesMax: 64 * KiB,
 
-  /** Aliases for some of the limits above. Earlier releases exported these names. */
-  amqpConnectionsMax: client.connectionsMax,
-  amqpLoginMs: client.loginMs,
-  amqpRenewMs: client.renewMs,
   /** Longer arguments of an exchange or a binding have their effect, but the management API does not show them. */
   amqpArgumentsBytesMax: 1 * KiB,
-  /** Aliases for the limits of all clients. Earlier releases exported these names. */
-  amqpUnsentBytesMax: client.unsentBytesMax,
-  amqpPublishingBytesMax: client.publishingBytesMax,
-  amqpAllPublishingBytesMax: client.allPublishingBytesMax,
-  amqpBlockedMs: client.blockedMs,
 
   /** The maximum nesting depth of AMQP field tables. Deeper nesting closes the connection. */
   amqpTableDepthMax: 32,

@@ -87,9 +87,7 @@ export const logLimits = {
   logMessageBytesMax: 17 * MiB,
   /** How long a peer waits for news of a log that may just have been created, before it fails with `NoLog`. */
   logKnownMs: 2 * second,
-  /**
-   * The longest pause between attempts to open the log protocol to a peer. Older versions do not support the protocol.
-   */
+  /** The longest pause between attempts to open the log protocol to a peer. */
   logLinkRetryMsMax: 60 * second,
   /**
    * Before a resend, a publisher waits one round trip for each `logBytesPerTrip` of the request, up to

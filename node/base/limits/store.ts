@@ -52,7 +52,7 @@ export const storeLimits = {
   stateUnsyncedMax: 10_000,
   /** How many rows of the state database a scan reads at a time. */
   statePageRows: 1_024,
-  /** The size of a batch that adds checksums to the state database of an earlier release. */
+  /** The size of a batch that adds checksums to a restored or converted state database. */
   stateBatchBytes: 1 * MiB,
   /** How many damaged state databases a peer keeps. The next rebuild removes the oldest. */
   damagedStatesMax: 3,

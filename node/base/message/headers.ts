@@ -82,7 +82,7 @@ export const deadLetterHeaders = {
   publisher: 'grapevine-dead-publisher',
   time: 'grapevine-dead-time',
   attempts: 'grapevine-dead-attempts',
-  /** Marks a record whose value really is empty. Earlier versions also left the value empty if it did not fit. */
+  /** Marks a record whose value really is empty. See `queue/redrive.ts`. */
   isEmpty: 'grapevine-dead-empty',
 } as const
 

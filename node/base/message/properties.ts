@@ -22,10 +22,7 @@ export type StandardProperties = { -readonly [P in keyof typeof standardHeaders]
 export const propertyTypes = ['string', 'number', 'boolean', 'timestamp', 'bytes', 'null', 'json'] as const
 export type PropertyType = (typeof propertyTypes)[number]
 
-/**
- * How a number is represented. Widths have a header of their own, because bindings treat all numbers as one type, and
- * older peers know only the types above.
- */
+/** How a number is represented. Widths have a header of their own, because bindings treat all numbers as one type. */
 const widths = ['byte', 'short', 'int', 'long', 'float', 'double'] as const
 export type Width = (typeof widths)[number]
 

@@ -160,7 +160,7 @@ export interface InventoryQuota {
 export interface InventoryPeer {
   id: PeerId
   name: string | undefined
-  /** `silent` means that the peer runs but has not answered in time, or runs an earlier release. */
+  /** `silent` means that the peer runs but has not answered in time. */
   state: 'running' | 'silent' | 'down'
   /** Why the peer blocks publishers. `disk` can also mean that most other members are low on disk space. */
   blockedBy?: 'disk' | 'memory' | undefined

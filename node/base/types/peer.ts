@@ -141,7 +141,7 @@ export interface BackupInfo {
   version: string
   /** The backup contains everything that the peer had stored by this time, in ms since 1970. */
   time: number
-  /** What the peer did not store. Undefined if a release before 0.3.0 wrote the backup. */
+  /** What the peer did not store. Undefined if the backup does not say. */
   missing?: Omission[] | undefined
   /** The size of the backup file. */
   bytes: number
@@ -234,7 +234,7 @@ export interface Peer extends AsyncDisposable {
    * Spreads the replicas and leaders of all logs evenly over the running members. Resolves with the plan as soon as it
    * is stored. The moves then continue without this peer, and `balance()` shows what is left.
    *
-   * Rejects with `InvalidOption`, which includes the case that a member runs an earlier version.
+   * Rejects with `InvalidOption`.
    */
   rebalance(options?: RebalanceOptions): Promise<Balance>
   /**

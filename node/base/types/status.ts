@@ -4,7 +4,7 @@ import type { FeedId, PeerId, TopicName } from './common.ts'
 /** A peer that this peer is directly connected to. */
 export interface FriendStatus {
   id: PeerId
-  /** The peer's display name. Undefined if the peer runs the first release, which has no names. */
+  /** The peer's display name. Undefined until its presence card has arrived. */
   name: string | undefined
   addresses: string[]
   /** The round-trip time in ms. Undefined until it has been measured. */
@@ -110,15 +110,15 @@ export interface PeerStatus {
   joins: JoinStatus[]
   /** Missing if the peer runs one of the first two releases. */
   reachability?: Reachability
-  /** The cluster's setting `neverAlone`. This field and the next are missing before version 0.3.0. */
+  /** The cluster's setting `neverAlone`. */
   neverAlone?: boolean
   /** How many records this peer has confirmed without a second copy since its start, in a cluster with other disks. */
   confirmedAlone?: number
   /** How many records this peer has removed since its start before another replica had them. Missing if none. */
   unsentRemoved?: number
-  /** Whether this peer runs with `production`. Missing before version 0.4.0. */
+  /** Whether this peer runs with `production`. */
   production?: boolean
-  /** Whether metadata needs a majority, as in a formed cluster with `production`. Missing before version 0.4.0. */
+  /** Whether metadata needs a majority, as in a formed cluster with `production`. */
   strictMetadata?: boolean
   /** The other running guests, and all guests that have a data directory. Missing if there are none. */
   guests?: Guest[]
@@ -200,7 +200,7 @@ export interface MeshPeer {
   topics: Pick<TopicStatus, 'name' | 'held' | 'feeds' | 'batches' | 'records' | 'bytes'>[]
   topicCount: number
   bytes: { sent: number; received: number; stored: number }
-  /** The free space on the disk of the peer's data directory. Missing for an in-memory peer and for version 0.1.0. */
+  /** The free space on the disk of the peer's data directory. Missing for an in-memory peer . */
   freeBytes?: number | undefined
 }
 

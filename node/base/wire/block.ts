@@ -46,7 +46,7 @@ const flags = {
 const entryAt = {
   writerEpoch: at.leaderEpoch,
   sequence: at.firstTime,
-  // With `hasWriter`, replaces the sequence and count of Kafka. Earlier releases ignore it, and do not deduplicate.
+  // With `hasWriter`, replaces the sequence and count of Kafka.
   writer: at.sequence,
   after: 61,
   entry: 69,

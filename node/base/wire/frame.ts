@@ -1,7 +1,6 @@
 /**
- * Encodes and decodes the protobuf frames of `/grapevine/sync/1`, and gossip announcements. Unknown fields are skipped,
- * so that later versions can add fields. See docs/internals/store.md, "Frames of the sync protocol", for the
- * schema.
+ * Encodes and decodes the protobuf frames of `/grapevine/sync/1`, and gossip announcements. Unknown fields are skipped.
+ * See docs/internals/store.md, "Frames of the sync protocol", for the schema.
  */
 import { reader } from 'protons-runtime'
 import { Uint8ArrayList } from 'uint8arraylist'
@@ -56,7 +55,7 @@ export type Frame =
   | { type: 'cancel'; id: number }
   /** Two different heads that an author has signed with one number. */
   | { type: 'fork'; topic: TopicName; a: Uint8Array; b: Uint8Array }
-  /** Proves a fork with heads of different numbers, which earlier releases would punish in a `fork`. */
+  /** Proves a fork with heads of different numbers. */
   | { type: 'split'; topic: TopicName; a: Uint8Array; b: Uint8Array }
 
 export type FrameOf<T extends Frame['type']> = Extract<Frame, { type: T }>
@@ -240,7 +239,7 @@ const decoders: Record<number, (m: MessageReader) => Frame> = {
     topic: readTopic(m.text(1)),
     feed: feedOf(m, 2),
     seq: m.int(3),
-    // Field 4 is `idle`. Earlier versions do not send it, so they count as busy.
+    // Field 4 is `idle`.
     isBusy: !m.bool(4),
   }),
   [kinds.more]: (m) => ({ type: 'more', id: m.int(1), budget: m.int(2) }),

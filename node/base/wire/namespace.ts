@@ -10,7 +10,7 @@ import { sha256 } from './bytes.ts'
 import { isTopicName } from './topic.ts'
 
 export const defaultNamespace = '/'
-/** The queue in which peers of version 0.1.0 put dead letters that are bound for exchanges. Clients cannot use it. */
+/** The dead-letter queue that a group names if its dead letters go to an exchange. Clients cannot use it. */
 export const forwardingQueue = 'amqp-dead-letters' as TopicName
 
 const prefix = 'vhost-'

@@ -1,7 +1,7 @@
 /**
  * Packs the application's headers into one compressed header. This is needed when the headers that Grapevine adds would
  * push the total over `limits.headerBytesMax`. The value is the JSON array `[[name, value], …]`, compressed with
- * deflate-raw and encoded in base 85. Older versions treat it like any other header.
+ * deflate-raw and encoded in base 85.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { limits } from '../limits.ts'

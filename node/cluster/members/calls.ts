@@ -1,7 +1,6 @@
 /**
  * Request-response calls between two peers, sent as JSON in the `call` frames of the friends protocol. An unanswered
- * request is resent whenever the peers reconnect, so handlers must be idempotent. Peers that run an older version never
- * respond.
+ * request is resent whenever the peers reconnect, so handlers must be idempotent.
  */
 import { z } from 'zod'
 import { isError } from '../../base/errors.ts'
@@ -113,7 +112,7 @@ export class Calls {
     for (const { settle } of this.#pending.values()) settle(undefined)
   }
 
-  /** Runs the handler. Resolves with undefined if it fails, or if only a later version knows the subject. */
+  /** Runs the handler. Resolves with undefined if it fails, or if nothing here serves the subject. */
   async #answer(subject: string, body: unknown): Promise<unknown> {
     if (this.#isClosed || this.#answering >= limits.callsAnsweringMax) return undefined
     this.#answering++

@@ -1,6 +1,6 @@
 /**
  * Merges concurrent changes of an entry whose value is a JSON object of settings. Beside its whole value, such an entry
- * says when each field last changed. Peers of earlier releases ignore these times, and their writes replace all fields.
+ * says when each field last changed. An entry without these times replaces all fields.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'

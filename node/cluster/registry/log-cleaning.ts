@@ -27,12 +27,12 @@ export interface CleaningPace {
   readonly expiresByRecordTime?: boolean | undefined
 }
 
-/** Grapevine's own config. Earlier releases refuse unknown configs, so a topic stores it as `expiresByRecordTime`. */
+/** Grapevine's own config. A topic stores it as `expiresByRecordTime`. */
 export const retentionTime = 'grapevine.retention.timestamp'
 /** Kafka's default for `segment.ms`. */
 export const segmentMsDefault = 604_800_000
 
-/** These settings are read from Kafka's configs, because earlier releases stored them only there. */
+/** These settings are read from Kafka's configs, which are their only stored form. */
 export function paceOf({ properties, defaults, expiresByRecordTime }: z.infer<typeof logCleaning>): CleaningPace {
   if (properties === undefined) return {}
   const numberOf = (name: string) => {

@@ -41,7 +41,7 @@ const backlogRules = z.object({
 })
 export type BacklogRules = z.infer<typeof backlogRules>
 
-/** The schema keeps unknown fields, so that an older peer does not drop a newer version's settings when it writes. */
+/** The schema keeps unknown fields, so that a write does not drop the settings of other modules. */
 export const storedSettings = z.looseObject({
   maxAgeMs: z.number().positive().optional(),
   maxBytes: z.number().positive().optional(),

@@ -14,7 +14,7 @@ export function hasLineBreaks(fields: object): boolean {
 
 /**
  * Returns `fields` with the line breaks removed from all names. A name keeps its line breaks if a queue or exchange
- * with exactly that name exists, because version 0.1.0 allowed such names.
+ * with exactly that name exists.
  */
 export async function withoutLineBreaks({ queues, exchanges }: Scope, fields: object): Promise<object> {
   const changed: Names = { ...fields }

@@ -23,10 +23,7 @@ const serverNamePrefix = 'amq.gen-'
 /** The pseudo-queue for direct reply-to. Clients consume from this name, and set it as the `reply-to` property. */
 export const replyTo = 'amq.rabbitmq.reply-to'
 
-/**
- * Tells the core how to derive queue rules from AMQP settings. The core needs this for queues that were declared by a
- * peer of version 0.1.0. That version stored the AMQP settings but no rules.
- */
+/** Tells the core how to derive queue rules from AMQP settings. */
 export function adoptQueues(broker: Broker): void {
   broker.adopt(protocol, storedSettings, rulesOf)
 }
@@ -108,7 +105,7 @@ export function isStoredOnDisk(vhost: string, name: string, settings: QueueSetti
   return kindOf(name, settings, rulesOf(vhost, settings)) === 'durable'
 }
 
-function declarationOf({ namespace, clock }: Scope, name: string, settings: QueueSettings): Declaration {
+function declarationOf({ namespace }: Scope, name: string, settings: QueueSettings): Declaration {
   const rules = rulesOf(namespace, settings)
   return {
     kind: kindOf(name, settings, rules),
@@ -116,8 +113,7 @@ function declarationOf({ namespace, clock }: Scope, name: string, settings: Queu
     protocol,
     ...(rules.isStream && { engine: 'log' }),
     isStrict: settings.arguments['x-queue-type'] === 'quorum',
-    // Peers of version 0.1.0 need `createdMs` to distinguish this queue from an earlier queue with the same name.
-    settings: { ...JSON.parse(JSON.stringify(settings, withBigInts)), createdMs: Math.floor(clock.now()) },
+    settings: JSON.parse(JSON.stringify(settings, withBigInts)),
   }
 }
 

@@ -25,7 +25,7 @@ import { type Suspects, suspectsOf } from './suspects.ts'
 
 /**
  * Serves one consumer over a WebSocket. If the URL has the query parameter `batches`, one WebSocket message may contain
- * several records. Older releases ignore that parameter.
+ * several records.
  */
 export function serveConsume(
   socket: WebSocket,

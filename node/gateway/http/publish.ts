@@ -38,7 +38,7 @@ const answersMax = 250
 
 /**
  * Serves one publisher. If the URL has the query parameter `batches`, one WebSocket message can contain several records
- * or several answers. Older peers ignore that parameter.
+ * or several answers.
  */
 export function servePublish(socket: WebSocket, broker: ApiBroker, query: object, caller: Caller): void {
   new PublishSession(socket, broker, 'batches' in query, caller)

@@ -15,14 +15,14 @@ const respondOpening = z.strictObject({ topic: z.string(), concurrency: z.number
 /** A responder sends a reply, a failure, or `end`. After `end`, it still answers the requests that it has received. */
 const responderMessage = z.union([
   z.strictObject({ id: z.int().min(0), value: z.base64() }),
-  // `failure` is not validated, because older clients may omit it or send a value that is not a string.
+  // `failure` is not validated, because a client may omit it or send a value that is not a string.
   z.strictObject({ id: z.int().min(0), failure: z.unknown().optional() }),
   z.strictObject({ type: z.literal('end') }),
 ])
 
 /**
  * Serves a client that answers requests over a WebSocket. The peer sends a `ready` message once the client can receive
- * requests. Older clients do not understand that message, so a client must opt in with the query parameter `ready`.
+ * requests. A client asks for that message with the query parameter `ready`.
  */
 export function serveRespond(socket: WebSocket, broker: ApiBroker, query: object): void {
   const waiting = new Map<number, PromiseWithResolvers<Uint8Array>>()

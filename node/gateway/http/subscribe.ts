@@ -20,7 +20,7 @@ type Opening = z.infer<typeof subscribeOpening>
  * keeps the replica after the subscription ends, so that the client's saved offsets stay valid.
  *
  * The query flag `again` tells the peer that it need not keep the replica. For example, a client sets the flag if it
- * uses an offset only to resume after a lost connection. Older peers ignore the flag.
+ * uses an offset only to resume after a lost connection.
  */
 export function serveSubscribe(socket: WebSocket, broker: ApiBroker, query: object): void {
   new SubscriptionSession(socket, broker, 'again' in query)

@@ -1,6 +1,6 @@
 /**
- * Presents the permissions of users as ACLs, so that Kafka's tools can list and revoke them. Earlier releases stored
- * each ACL as one alternative in a permission's regular expression: `^orders$` for a name, or `^orders` for a prefix.
+ * Presents the permissions of users as ACLs, so that Kafka's tools can list and revoke them. Each alternative in a
+ * permission's regular expression is one ACL: `^orders$` for a name, or `^orders` for a prefix.
  */
 import { alternativesIn } from '../../base/wire/name-pattern.ts'
 import type { Acl, AclOperation, AclResource } from '../../broker/acls.ts'

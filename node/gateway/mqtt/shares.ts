@@ -121,7 +121,7 @@ export class Shares {
       protocol: 'mqtt',
       settings: {},
     })
-    // Earlier releases declared the queue with the default limit on deliveries, but MQTT has no limit.
+    // An existing queue may have the default limit on deliveries, but MQTT has no limit.
     await queue.addRules({}, { maxReceives: 0 })
     await scope.subjects.bind(name, { filter })
     // A message that was sent directly to the queue has no subject.

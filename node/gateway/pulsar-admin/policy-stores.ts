@@ -129,7 +129,7 @@ export function propertiesOf({ pulsar = {} }: Settings): Record<string, unknown>
 
 type Quota = PolicyValue<'backlogQuota'> | undefined
 
-/** `backlog` can also have a limit on age, from `grapevine log set` or from an earlier release. */
+/** `backlog` can also have a limit on age, from `grapevine log set` . */
 function withSizeQuota(settings: Settings, quota: Quota): Settings {
   const { maxBytes: _, ...unlimited } = pulsarSettingsOf(settings).unlimited ?? {}
   const [limit, action] = [quota?.limitSize ?? quota?.limit ?? 0, quota && actions[quota.policy]]

@@ -63,7 +63,7 @@ export function checkDeliveryPolicy(text: string | undefined, of: 'topic' | 'sub
   if (issue !== undefined) throw invalid(`DeliveryPolicy: ${issue.path.join('.')}: ${issue.message}`)
 }
 
-/** Earlier releases stored any JSON. A policy that is not valid counts as none. */
+/** A stored policy that is not valid counts as none. */
 export function topicPolicyOf(text: string | undefined) {
   const { http } = jsonOf(text, ofTopic) ?? {}
   return {

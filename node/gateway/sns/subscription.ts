@@ -19,7 +19,7 @@ import type { Topic } from './topic.ts'
 import type { Texts } from './wire.ts'
 
 const storedLabel = z.object({
-  /** Missing in the subscriptions of 0.3.0, which end with their queue. */
+  /** Without this mark, a subscription ends with its queue. */
   lasting: z.literal(true).optional(),
   /** Set if the queue did not exist at the time of subscribing. */
   isEarly: z.literal(true).optional(),
@@ -29,7 +29,7 @@ const storedLabel = z.object({
 })
 type Label = z.infer<typeof storedLabel>
 
-/** Earlier releases publish to every binding that has `sns-endpoint`, so an unconfirmed endpoint has another key. */
+/** An unconfirmed endpoint has another key. */
 const unconfirmedLabel = storedLabel
   .omit({ 'sns-endpoint': true })
   .extend({ 'sns-unconfirmed': z.string() })

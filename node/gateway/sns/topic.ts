@@ -1,7 +1,7 @@
 /**
  * Stores a topic as an internal exchange of type `headers`, with the topic's attributes and tags in `flags.about`. The
- * bindings of its subscriptions match no message in the core. So no other protocol, and no peer of an earlier release,
- * can route a message past a filter policy or without its envelope.
+ * bindings of its subscriptions match no message in the core. So no other protocol can route a message past a filter
+ * policy or without its envelope.
  */
 import { hash } from 'node:crypto'
 import { z } from 'zod'
@@ -75,7 +75,7 @@ export class Topic {
     if ((await this.exchanges.find(this.exchange)) === undefined) {
       const about = JSON.stringify({ 'sns-topic': this.name, createdMs: this.#call.broker.clock.now(), ...settings })
       const flags = { isDurable: true, isInternal: true, isAutoDelete: false, about }
-      // The bindings match nothing, also on earlier releases. Only this gateway, which applies the filters, uses them.
+      // The bindings match nothing. Only this gateway, which applies the filters, uses them.
       await this.exchanges.declare(this.exchange, { type: 'headers' }, flags)
     }
     const stored = await this.find()

@@ -134,7 +134,7 @@ export class Queues {
     this.#handles.set(name, handle)
     try {
       const core = await handle.core
-      await this.#catalog.addRules(name as TopicName)
+      await this.#broker.deriveRules(name as TopicName)
       const [isFifo, rules, deadRetentionMs] = [isFifoName(name), this.#rulesOf(name), this.#deadMs(name, settings)]
       return { name, isFifo, core, settings, rules, deadRetentionMs }
     } catch (error) {
@@ -344,7 +344,7 @@ export class Queues {
     if (known?.text === text) return known.settings
     const saved: Settings = { ...unset, ...JSON.parse(text) }
     const Policy = withStatements(saved.attributes.Policy, saved.statements ?? {})
-    // Normalise the attributes, because earlier versions stored them exactly as clients sent them.
+    // Normalise the attributes, because stored ones may be spelt as a client sent them.
     const attributes = withChanges(saved.attributes, { Policy })
     const settings = { ...saved, attributes, redrive: redrivePolicyOf(name, attributes.RedrivePolicy) }
     this.#parsed.set(name, { text, settings })

@@ -5,7 +5,7 @@ const receiptPattern = /^[0-9a-f]{32}(\/\d{1,15}){3}$/
 
 export interface Handle {
   receipt: string
-  /** The receive time in ms. Undefined in handles issued by earlier versions. */
+  /** The receive time in ms. Undefined if the handle has none. */
   receivedAt: number | undefined
 }
 

@@ -43,7 +43,6 @@ interface Known {
   written: number
 }
 
-/** A coordinator of an earlier release ignores these keys, and keeps them. */
 export const shareGroupPrefix = 'share/'
 
 export class ShareGroups {

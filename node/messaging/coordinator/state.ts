@@ -51,7 +51,6 @@ export type StoredGroup = (StoredClassicGroup | StoredAssignedGroup) & { readonl
 
 export interface GroupOnLog {
   readonly group: string
-  /** A coordinator of an earlier release gives only `peer` and `partitions`. */
   readonly members: readonly (Partial<Pick<MemberInfo, 'id' | 'client' | 'host'>> & {
     readonly peer: string
     readonly partitions: readonly PartitionKey[]

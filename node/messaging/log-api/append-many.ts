@@ -7,7 +7,7 @@ import { Wakeup } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { AppendManyOptions, AppendOptions, OutgoingLogRecord } from '../../base/types.ts'
-import { checkValues, invalidOption } from '../../base/validate.ts'
+import { checkValues } from '../../base/validate.ts'
 import { recordSize } from '../../base/wire/body.ts'
 import { checkAppendManyOptions, checkAppendOptions } from '../log/access/settings.ts'
 import type { Codec } from '../topic/codec.ts'
@@ -18,10 +18,8 @@ export type BatchOptions = Pick<AppendManyOptions, 'partition' | 'timeoutMs' | '
 export interface AppendTarget {
   readonly codec: Codec
   append(value: Uint8Array, options: AppendOptions): Promise<unknown>
-  /**
-   * Appends the records atomically within each partition. Returns false if the peer's version does not support that.
-   */
-  appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<boolean>
+  /** Appends the records atomically within each partition. */
+  appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<void>
 }
 
 type Values<T> = Iterable<OutgoingLogRecord<T>> | AsyncIterable<OutgoingLogRecord<T>>
@@ -55,8 +53,8 @@ export async function appendMany<T>(
     records.push(record)
   }
   if (fits()) {
-    if (records.length === 0 || (await target.appendBatch(records, options))) return { appended: records.length }
-    return stream(records, (record) => record, options, target)
+    if (records.length > 0) await target.appendBatch(records, options)
+    return { appended: records.length }
   }
   if (records.length > 1 && records.some(({ expect }) => expect !== undefined)) throw tooLarge(bytes, 'expect')
   const first = await stream(records, (record) => record, options, target)
@@ -83,9 +81,8 @@ async function appendAtomically<T>(
   // Read an array without waiting, so that later appends do not overtake this call.
   if (Symbol.iterator in values) for (const each of values) add(each)
   else for await (const each of values) add(each)
-  if (records.length === 0 || (await target.appendBatch(records, { ...options, atomic: true })))
-    return { appended: records.length }
-  throw invalidOption('atomic', 'is not supported by the release that the peer runs. Upgrade the peer')
+  if (records.length > 0) await target.appendBatch(records, { ...options, atomic: true })
+  return { appended: records.length }
 }
 
 /**

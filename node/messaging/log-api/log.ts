@@ -131,7 +131,7 @@ export class PublicLog<T> implements Log<T> {
     })
   }
 
-  async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<true> {
+  async #appendBatch(records: readonly EncodedRecord[], options: BatchOptions): Promise<void> {
     const entry = this.#writable(this.#known() ?? (await this.#findInTurn()))
     if (!this.#logs.topics.gate.guards(entry.name)) return this.#appendParts(entry, records, options)
     return this.#ifFitting(entry, records, (copies) => this.#appendParts(entry, copies, options))
@@ -158,7 +158,7 @@ export class PublicLog<T> implements Log<T> {
     )
   }
 
-  async #appendParts(entry: LogEntry, records: readonly EncodedRecord[], options: BatchOptions): Promise<true> {
+  async #appendParts(entry: LogEntry, records: readonly EncodedRecord[], options: BatchOptions): Promise<void> {
     const { partition, timeoutMs, atomic } = checkAppendManyOptions(options)
     if (records.some(({ key, expect }) => key !== undefined && expect !== undefined))
       this.#requireKeyIndex(entry, 'expect')
@@ -176,7 +176,6 @@ export class PublicLog<T> implements Log<T> {
     if (failure !== undefined)
       throw appended.length > 0 ? this.#partlyAppended(failure.reason, appended) : failure.reason
     this.#logs.naming.check(this.name, entry.id)
-    return true
   }
 
   #partlyAppended(error: unknown, partitions: readonly number[]): unknown {

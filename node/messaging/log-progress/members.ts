@@ -64,7 +64,7 @@ export function encodeMembers(
 export function decodeMembers(register: { version: number; value: Uint8Array } | undefined): MemberList {
   if (register === undefined) return { version: 0, members: [] }
   const { version, value } = register
-  // Treat an unreadable list as empty. A later release may have written it in a new format.
+  // Treat an unreadable list as empty.
   return { version, members: [], ...jsonOf(value, stored) }
 }
 

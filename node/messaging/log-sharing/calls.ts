@@ -29,7 +29,7 @@ export interface Terms {
   readonly slots?: readonly OffsetRange[] | undefined
   /** For `keys`: whether a key may move to this consumer while another consumer still has records of that key. */
   readonly isUnordered?: boolean | undefined
-  /** Whether a Kafka batch is lent as a whole, like a Pulsar entry. An earlier release lends its records one by one. */
+  /** Whether a Kafka batch is lent as a whole, like a Pulsar entry. */
   readonly takesBatches?: boolean | undefined
   /** Text that is only shown in the group's description. */
   readonly about?: Properties | undefined
@@ -45,20 +45,17 @@ export interface Rate {
 
 /** The limits that can change while a consumer is connected. Its peer sends them with each request for records. */
 export interface Pace {
-  /** For the group, and for all groups of the partition together. An earlier release ignores both. */
+  /** For the group, and for all groups of the partition together. */
   readonly groupRate?: Rate | undefined
   readonly partitionRate?: Rate | undefined
   readonly unackedMax: number
   /** For all consumers of the group together. */
   readonly groupUnackedMax: number
-  /** Whether the group also gets the records of open and aborted transactions. An earlier release ignores this. */
+  /** Whether the group also gets the records of open and aborted transactions. */
   readonly readsUncommitted?: boolean | undefined
-  /** Whether new records may pass those that an absent consumer may have. An earlier release ignores this. */
+  /** Whether new records may pass those that an absent consumer may have. */
   readonly mayOvertake?: boolean | undefined
-  /**
-   * Whether the leader fills each response from its backlog, and responds even without records when a pause ends. An
-   * earlier release ignores this.
-   */
+  /** Whether the leader fills each response from its backlog, and responds even without records when a pause ends. */
   readonly isPolling?: boolean | undefined
 }
 
@@ -162,15 +159,13 @@ export interface GroupDescription {
   /** The first ranges of unacknowledged offsets. */
   readonly open: readonly OffsetRange[]
   readonly delayed: number
-  /** A leader of an earlier release leaves out this field and the next three. See `label.ts`. */
+  /** See `label.ts`. */
   readonly origin?: number
   readonly properties?: Properties
   /** The size on disk of the records from `next` on. */
   readonly backlogBytes?: number
   /** Whether the consumers together have reached their limit of unacknowledged records. */
   readonly isBlocked?: boolean
-  /** The counts since the partition's leader has held the group. Peers of earlier releases need them. */
-  readonly counts: { readonly lent: number; readonly lentBytes: number; readonly returned: number }
   readonly consumers: readonly ConsumerDescription[]
 }
 

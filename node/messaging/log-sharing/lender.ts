@@ -38,7 +38,6 @@ export class Lender {
   readonly #group: string
   /** After a failed assertion, this leader lends no more of the group's records. */
   readonly #invariants: Invariants
-  readonly #counts = { lent: 0, lentBytes: 0, returned: 0 }
   readonly #unwatch: () => void
   readonly #rate: DispatchRate
   /** No earlier leader has lent the records from `offset` on. `time` is when the wait for its consumers began. */
@@ -184,7 +183,6 @@ export class Lender {
       end,
       open,
       isBlocked: roomOf(this.roster.seats) <= 0,
-      counts: { ...this.#counts },
     }
   }
 
@@ -290,8 +288,6 @@ export class Lender {
     const count = seat.lend(loan, unit)
     this.#room -= count
     this.#rate.onLent(count, unit.bytes)
-    this.#counts.lent += count
-    this.#counts.lentBytes += unit.bytes
     return true
   }
 
@@ -315,7 +311,6 @@ export class Lender {
   #takeBack(seat: Seat, { ranges, delayMs, isFailure, failures }: Return): void {
     const taken = this.#freeIn(ranges.flatMap(([from, to]) => seat.held.take(from, to)))
     for (const [from, to] of taken) {
-      this.#counts.returned += to - from
       if (isFailure) this.store.progress.addTries(from, to, limits.logTriesMax, failures)
     }
     if (isFailure) this.store.onChanged()

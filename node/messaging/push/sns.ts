@@ -9,7 +9,7 @@ import type { Attempt } from './standard.ts'
 
 const described = /^(Notification|Raw|SubscriptionConfirmation|UnsubscribeConfirmation) ([\w-]{1,64})$/
 
-/** A message that a peer of an earlier release has published lacks the header. */
+/** A stored message may lack the header. */
 function kindOf({ headers, value, feed, index }: Attempt, { isRaw }: SnsSettings): [type: string, id: string] {
   const text = headers[snsHeader] ?? (isRaw ? '' : `Notification ${Object(jsonOf(value)).MessageId}`)
   const [, type = 'Raw', id = `${feed}-${index}`] = described.exec(text) ?? []

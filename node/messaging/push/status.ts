@@ -1,4 +1,4 @@
-/** Asks the peers how their pushes fare, and sums up the answers. Peers of earlier releases do not answer. */
+/** Asks the peers how their pushes fare, and sums up the answers. */
 import { z } from 'zod'
 import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'

@@ -1,11 +1,4 @@
-/**
- * Tracks which durable queues exist and which rules they have. A declared queue has an entry in the registry. An
- * application can also open a queue without declaring it. Such a queue has no rules, and the registry stores only its
- * kind. Releases before 0.3.0 stored no kind, so a queue's control topic counts as well.
- */
-import type { z } from 'zod'
-import type { Clock } from '../../base/ports.ts'
-import { awaitedElsewhere, operatingErrors } from '../../base/tasks.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { forwardingQueue, nameOf } from '../../base/wire/namespace.ts'
 import { isOwn } from '../../base/wire/topic.ts'
@@ -21,10 +14,8 @@ import type { RuleKeepingOptions } from './rule-keeping.ts'
 import { type Rules, storedRules } from './rules.ts'
 import { storedOptions } from './settings.ts'
 
-export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'view'> {
+export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies'> {
   registry: QueueRegistry
-  /** A monotonic clock. */
-  clock: Clock
   /** True if this peer has opened the queue, or if any peer stores the queue's control topic. */
   isOpened(queue: TopicName): boolean
   /** Returns the topics of the cluster, and the queues that are open on this peer. */
@@ -35,17 +26,11 @@ export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'v
   onResumed(queue: TopicName): void
 }
 
-/** Derives the rules of a queue from the protocol-specific settings that a gateway has stored for the queue. */
-export type RulesReader = (queue: TopicName, settings: string) => Rules
-
 const rulesEntry = 'rules'
 /** A queue on a log has no group that could store its options. */
 const optionsEntry = 'options'
 const pausedEntry = 'paused'
-/**
- * A queue counts as declared if it has any of these registry entries. Version 0.1.0 wrote only the `amqp` or `sqs`
- * entry.
- */
+/** A queue counts as declared if it has any of these registry entries. */
 const declaringEntries = [rulesEntry, 'amqp', 'sqs']
 
 export class Catalog {
@@ -53,7 +38,6 @@ export class Catalog {
   changes = 0
   readonly #options: CatalogOptions
   readonly #parsed = new WeakMap<Entry, Rules | undefined>()
-  readonly #readers = new Map<string, RulesReader>()
   /** For each queue whose rules are being written, the write that is in progress. */
   readonly #writes = new Map<TopicName, Promise<void>>()
   /** Saves a lookup for each delivery of all other queues. */
@@ -184,9 +168,7 @@ export class Catalog {
    * gateway for `protocol` interprets. Rejects with `RegistryFull` if the registry has no room.
    */
   async declare(queue: TopicName, rules: Rules, protocol: string, settings: string): Promise<void> {
-    // Write the rules after the settings. A peer of version 0.1.0 writes only the settings. So if the settings are
-    // newer than the rules, other peers assume that such a peer changed the queue. They then overwrite the rules with
-    // rules derived from the settings.
+    // The rules come last, because `RuleDeriver` replaces rules that are older than the settings.
     await this.#options.registry.set(queue, protocol, settings, [rulesEntry, JSON.stringify(rules)])
   }
 
@@ -206,29 +188,6 @@ export class Catalog {
     await ended
   }
 
-  /**
-   * Adds support for queues that a peer of version 0.1.0 has declared through `protocol`. Such a peer writes the
-   * protocol's settings but no rules. The catalog calls `reader` to derive the rules from those settings. It does so
-   * now for the existing queues, and again whenever such a peer writes settings.
-   */
-  async adopt(protocol: string, shape: z.ZodType, reader: RulesReader): Promise<void> {
-    if (this.#readers.has(protocol)) return
-    this.#options.registry.expect(protocol, shape)
-    this.#readers.set(protocol, reader)
-    await Promise.all(this.#options.registry.names(protocol).map((queue) => this.addRules(queue)))
-  }
-
-  /**
-   * Updates the queue's rules if a 0.1.0 peer has declared or changed the queue. Such a peer stores only the protocol's
-   * settings, so this method derives the rules from those settings.
-   */
-  async addRules(queue: TopicName): Promise<void> {
-    if (this.#missingRules(queue) === undefined) return
-    // Fetch the latest registry entries first, because the queue may have been deleted while this peer was offline.
-    await this.#options.view.refresh()
-    await this.changeRules(queue, () => this.#missingRules(queue))
-  }
-
   onSetting(queue: TopicName, about: string): void {
     this.changes++
     if (about === pausedEntry) this.#everPaused.add(queue)
@@ -237,20 +196,5 @@ export class Catalog {
       this.#options.onResumed(queue)
     }
     if (about === rulesEntry) this.#options.onRules(queue)
-    // Ignore a failure of `addRules`, because it is called again when the queue is next used.
-    else if (this.#readers.has(about))
-      this.addRules(queue).catch(this.#options.clock.tasks.reporting('derive rules', operatingErrors))
-  }
-
-  #missingRules(queue: TopicName): Rules | undefined {
-    const { registry } = this.#options
-    const current = registry.entry(queue, rulesEntry)
-    for (const [protocol, reader] of this.#readers) {
-      const entry = registry.entry(queue, protocol)
-      if (entry === undefined || (current !== undefined && entry.time <= current.time)) continue
-      const rules = { ...this.ownRulesOf(queue), ...reader(queue, entry.value) }
-      if (JSON.stringify(storedRules.parse(rules)) !== JSON.stringify(this.ownRulesOf(queue))) return rules
-    }
-    return undefined
   }
 }

@@ -42,7 +42,7 @@ export const storedPolicy = z.object({
 })
 export type Policy = z.infer<typeof storedPolicy>
 
-/** Released versions apply each entry with the first prefix to all kinds of queues, so others use the second. */
+/** A policy for all kinds of queues has the first prefix, and any other policy has the second. */
 const prefixes = ['policy/', 'special-policy/']
 
 export const policyKinds: EntryKind[] = prefixes.map((prefix) => ({

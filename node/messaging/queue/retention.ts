@@ -75,7 +75,7 @@ function lifeOf(retention: Retention | undefined, headers: Headers, until: numbe
   const retained = retainedIn(headers)
   if (retained === undefined) return earlierLife(retention, until, time)
   if (retained.since === retention?.since) return undefined
-  // A peer of an earlier release keeps the header when it sends a message again with a new expiry.
+  // A stored message may have kept the header when it was sent again with a new expiry.
   const start = Math.max(until - retained.ms, time - limits.queueStoredLateMs)
   return { start, ms: retained.ms, ownMs: retained.ownMs }
 }

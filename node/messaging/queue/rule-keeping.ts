@@ -14,7 +14,6 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, Random } from '../../base/ports.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
-import { forwardingQueue } from '../../base/wire/namespace.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
@@ -37,7 +36,7 @@ import type { NameRace } from './name-race.ts'
 import type { Policies, Policy } from './policies.ts'
 import type { Queues } from './queues.ts'
 import { Reach } from './reach.ts'
-import { noRules } from './rules.ts'
+import { noRules, type RuleDeriver } from './rules.ts'
 import { Usage } from './usage.ts'
 
 export interface RuleKeepingOptions extends Pick<RegistrySync, 'tell'> {
@@ -59,15 +58,14 @@ export interface RuleKeepingOptions extends Pick<RegistrySync, 'tell'> {
   refreshRegistry(): Promise<void>
   view: View
   onDead: IntakeOptions['onDead']
-  /**
-   * Called when this peer has messages in the forwarding queue. These messages are dead letters from peers of version
-   * 0.1.0, and must still be routed to their exchanges.
-   */
-  onForwarding(): void
+  /** Called with each sweep of the queues' duties. */
+  onSweep(): void
+  deriverOf(catalog: Catalog): RuleDeriver
 }
 
 export class RuleKeeping {
   readonly catalog: Catalog
+  readonly deriver: RuleDeriver
   readonly intake: Intake
   readonly usage: Usage
   readonly holders: HolderCalls
@@ -87,7 +85,6 @@ export class RuleKeeping {
     const catalog: Catalog = new Catalog({
       ...options,
       registry: options.queueRegistry,
-      clock: steady,
       isOpened: (queue) => this.isOpened(queue),
       known: () => ({ topics: placement.known(), open: queues.openNames() }),
       isInformed: () => this.#reach.isInformed,
@@ -112,6 +109,7 @@ export class RuleKeeping {
       onAbandoned: (queue) => this.#duties.onAbandoned(queue),
     })
     this.catalog = catalog
+    this.deriver = options.deriverOf(catalog)
     this.usage = usage
     this.consumers = new Consumers({ ...options, usage, rulesOf, isOnLog })
     this.intake = new Intake({
@@ -221,6 +219,7 @@ export class RuleKeeping {
     const setting = queueSettingOf(entry)
     if (setting !== undefined) this.#options.queues.engines.onChanged(setting.queue)
     if (setting !== undefined) this.catalog.onSetting(setting.queue, setting.about)
+    if (setting !== undefined) this.deriver.onSetting(setting.queue, setting.about)
     const deletion = deletionOf(entry)
     if (deletion === undefined || deletion.subscription !== undefined) return
     this.#options.queues.engines.onChanged(deletion.topic)
@@ -247,17 +246,23 @@ export class RuleKeeping {
     this.usage.close()
   }
 
-  #attend(attended: Iterable<TopicName>): void {
-    const { queues, placement, onForwarding } = this.#options
-    const isKeptHere = (queue: TopicName) =>
+  /** Whether this peer has records of a classic queue, and is a replica or the only peer with them. */
+  isKeptHere(queue: TopicName): boolean {
+    const { queues, placement } = this.#options
+    return (
       (placement.openedLog(queue)?.records ?? 0) > 0 &&
       !queues.engines.logs.has(queue) &&
       (placement.isCarried(queue) || placement.carriers(queue).length === 0)
+    )
+  }
+
+  #attend(attended: Iterable<TopicName>): void {
+    const { queues, onSweep } = this.#options
     // Ignore a failure to open a queue, because the next sweep tries again.
     for (const queue of attended)
-      if (queues.memberOf(queue) === undefined && isKeptHere(queue))
+      if (queues.memberOf(queue) === undefined && this.isKeptHere(queue))
         this.#memberOf(queue).catch(this.#options.clock.tasks.reporting('attend a queue', operatingErrors))
-    if (isKeptHere(forwardingQueue)) onForwarding()
+    onSweep()
   }
 
   async #hasExpired(queue: TopicName): Promise<boolean> {

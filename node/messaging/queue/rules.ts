@@ -141,9 +141,9 @@ export function applyRules(rules: Rules, given: Wishes): RequestedAttributes {
 }
 
 /**
- * Converts the requested priority `rank` into message attributes. Peers of version 0.1.0 read only the attribute
- * `priority`, which has ten possible values. A queue with more than ten priorities therefore stores the exact value in
- * a second attribute, `level`. In that case, `priority` is scaled down to fit.
+ * Converts the requested priority `rank` into message attributes. The attribute `priority` has ten possible values. A
+ * queue with more than ten priorities therefore stores the exact value in a second attribute, `level`. In that case,
+ * `priority` is scaled down to fit.
  */
 function priorityOf(rank: number, highest: number): Pick<RequestedAttributes, 'priority' | 'level'> {
   const level = Math.min(rank, highest)
@@ -160,6 +160,16 @@ export function deadLetterQueueOf(queue: TopicName, rules: Rules): TopicName | u
   return exchange === undefined && route !== undefined ? storedNameOf(namespaceOf(queue), route) : undefined
 }
 
+export type RulesReader = (queue: TopicName, settings: string) => Rules
+
+/** Gives rules to the queues that have only a protocol's settings. */
+export interface RuleDeriver {
+  addReader(protocol: string, reader: RulesReader): void
+  onSetting(queue: TopicName, about: string): void
+  /** Resolves when the queue has its rules. */
+  derive(queue: TopicName): Promise<void>
+}
+
 /**
  * Translates the rules of a durable queue into settings for its group. `rulesOf` returns the rules of any queue, or
  * undefined if no durable queue has that name.
@@ -168,10 +178,8 @@ export function groupSettingsOf(queue: TopicName, rulesOf: (queue: TopicName) =>
   const rules = rulesOf(queue) ?? noRules
   const { maxReceives, keepPlace, maxLength, maxBytes, maxPriority, deadLetter, deadLetterQueue } = rules
   const target = deadLetterQueueOf(queue, rules)
-  // Peers of version 0.1.0 append a dead letter to a queue without applying that queue's rules. So they may use the
-  // real destination, `target`, only if none of its rules would affect a dead letter. Otherwise they use the forwarding
-  // queue, from which newer peers route each dead letter to its destination.
-  const olderPeersUse = target !== undefined && target !== queue && isPlain(rulesOf(target)) ? target : forwardingQueue
+  // The group names the real destination only if none of that queue's rules would affect a dead letter.
+  const destination = target !== undefined && target !== queue && isPlain(rulesOf(target)) ? target : forwardingQueue
   return {
     ...(maxReceives !== undefined && { maxReceives }),
     ...(keepPlace !== undefined && { keepPlace }),
@@ -181,7 +189,7 @@ export function groupSettingsOf(queue: TopicName, rulesOf: (queue: TopicName) =>
     ...(maxPriority !== undefined && { strictPriority: true }),
     ...(deadLetterQueue !== undefined && { dropDead: false, deadLetter: deadLetterQueue }),
     ...(deadLetter === 'drop' && { dropDead: true }),
-    ...(typeof deadLetter === 'object' && { dropDead: false, keepDropped: true, deadLetter: olderPeersUse }),
+    ...(typeof deadLetter === 'object' && { dropDead: false, keepDropped: true, deadLetter: destination }),
   }
 }
 

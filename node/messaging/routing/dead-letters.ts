@@ -9,7 +9,6 @@ import { limits } from '../../base/limits.ts'
 import { isCycle, withDeath } from '../../base/message/deaths.ts'
 import { deadLetterHeaders, deathsHeader, jmsHeaders, routingHeaders, sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
-import { operatingErrors, sendErrors } from '../../base/tasks.ts'
 import type { DeadReason, GroupSettings, Headers, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { jsonOf } from '../../base/wire/json.ts'
@@ -63,13 +62,9 @@ interface Progress {
 /** A copy, and the text that stands for it in `Progress.done`. */
 type MarkedCopy = [mark: string, copy: SubjectCopy]
 
-const forwardedAtOnce = 100
-const forwardAgainMs = 1_000
-
 export class DeadLetters {
   readonly #options: DeadLettersOptions
   #registryFetched: Promise<void> | undefined
-  #isForwarding = false
   /** For each dead letter that only some of its destinations have taken, those destinations. A retry skips them. */
   readonly #reached = new Map<string, string[]>()
 
@@ -189,38 +184,6 @@ export class DeadLetters {
     const fresh = copies.filter(({ topic }) => !queues.has(topic) && !isCycle(letter.headers, catalog.nameOf(topic)))
     // A queue gets one copy, even if it is bound to the subjects of several routing keys.
     return [...new Map(fresh.map((copy) => [catalog.has(copy.topic) ? copy.topic : `${copy.topic} ${copy.key}`, copy]))]
-  }
-
-  /** Starts to route the dead letters that peers of version 0.1.0 put into the queue `amqp-dead-letters`. */
-  forward(): void {
-    if (this.#isForwarding) return
-    this.#isForwarding = true
-    this.#forward()
-      .catch(this.#options.clock.tasks.reporting('forward dead letters', operatingErrors))
-      .finally(() => {
-        this.#isForwarding = false
-      })
-  }
-
-  async #forward(): Promise<void> {
-    const queue = this.#options.queues.queue<Uint8Array>(forwardingQueue, { codec: 'bytes', maxReceives: 0 })
-    const onFailed = this.#options.clock.tasks.reporting('forward a dead letter', sendErrors)
-    for await (const record of queue.consume({ concurrency: forwardedAtOnce }))
-      this.#forwardOne(record)
-        .catch(onFailed)
-        .then((isDone) => (isDone ? record.ack() : record.nack({ delayMs: forwardAgainMs })))
-        .catch(onFailed)
-  }
-
-  /** Routes one dead letter. Resolves with false if it must be retried, because its original queue has no rules yet. */
-  async #forwardOne({ value, key, headers }: Letter): Promise<boolean> {
-    const { catalog } = this.#options.queues.rules
-    const queue = (headers[deadLetterHeaders.topic] ?? '') as TopicName
-    if (!catalog.isDeclared(queue)) await this.#options.view.refresh()
-    const rules = catalog.rulesOf(queue)
-    if (rules === undefined) return !catalog.isDeclared(queue)
-    await this.send(queue, rules, { value, key, headers }, headers[deadLetterHeaders.reason] as DeadReason)
-    return true
   }
 
   async #append(queue: TopicName, letter: Letter, how: Parameters<typeof appendDeadLetter>[3]): Promise<void> {

@@ -44,7 +44,7 @@ export type Binding = CheckedBinding &
 const storedExchange = z.object({
   type: z.enum(exchangeTypes).exclude(['local-random']),
   alternate: z.string().refine(isName).optional(),
-  /** Earlier releases refuse unknown types. They read a local-random exchange as one that picks a binding by hash. */
+  /** A local-random exchange is stored with this mark, and with the type that picks a binding by hash. */
   isLocalRandom: z.boolean().optional(),
 })
 export const storedBinding = z.object({
@@ -68,7 +68,7 @@ const exchangeFlags = z.object({
   /** The application header, or else the standard property, that a consistent-hash exchange hashes. */
   hashHeader: z.string().optional(),
   hashProperty: z.string().optional(),
-  /** The gateway's own description, as JSON. Released versions stored neither this field nor the three above. */
+  /** The gateway's own description, as JSON. */
   about: z.string().optional(),
 })
 export type ExchangeFlags = z.infer<typeof exchangeFlags>
@@ -167,7 +167,7 @@ function problemOfBinding(path: string, value: string): string | undefined {
 
 /**
  * Whether a binding outlives its queue, as an SNS subscription does. Such a binding matches no message, so it cannot
- * create the queue again. The mark is in the label, which earlier releases and exported definitions preserve.
+ * create the queue again. The mark is in the label, which exported definitions preserve.
  */
 export function isLasting({ label, match, headers = {} }: TypedBindOptions = {}): boolean {
   return label?.startsWith('{"lasting":true,') === true && match === 'any' && Object.keys(headers).length === 0

@@ -222,7 +222,7 @@ export class Routing {
     const conflict = has && exchangeConflict(name, settings, has)
     if (conflict !== undefined) throw conflict
     const known = this.#table.flags(name)
-    // An exchange of a released version gets the arguments that the version ignored.
+    // An exchange that is stored without its arguments gets them now.
     const isNews =
       known === undefined
         ? flags !== undefined
@@ -325,7 +325,7 @@ export class Routing {
       const found = table.binding(bindingEntryOf(parseTopic(source), destination, { ...binding, [lacks]: undefined }))
       return found?.[lacks] === undefined ? found : undefined
     }
-    // Released versions stored no labels, and version 0.1.0 stored no types of header values.
+    // A stored binding may lack its label, or the types of its header values.
     const found = new Set([table.binding(entry) ?? alike('types'), alike('label')].filter((each) => each !== undefined))
     if (label === undefined && found.size === 0)
       for (const each of table.bindingsTo(destination))

@@ -4,7 +4,7 @@ import type { Source } from './compiled.ts'
 import { contractBytesOf } from './contract.ts'
 
 interface Hashes {
-  /** A hash of the canonical form and the references. Earlier releases give one id to all schemas with this hash. */
+  /** A hash of the canonical form and the references. */
   readonly print: string
   /** Hashes of the schema's `Forms`. Earlier releases wrote none. `exact` is missing if spelling does not count. */
   readonly forms?: { readonly normal: string; readonly exact?: string } | undefined
@@ -118,7 +118,7 @@ export class Catalog {
     return copy
   }
 
-  /** Ignores a change of an unknown type, which a later release may have written. */
+  /** Ignores a change of an unknown type. */
   apply(change: Change): void {
     const { subject } = change
     if (change.type === 'add') this.#add(change)

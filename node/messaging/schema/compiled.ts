@@ -31,7 +31,7 @@ export interface Forms {
 export interface Compiled {
   /** Only schemas of the same kind can be compared. */
   readonly kind: string
-  /** The basis of a version's `print`. It must not change, because peers of earlier releases find schemas by it. */
+  /** The basis of a version's `print`. It must not change, because stored schemas are found by it. */
   readonly canonical: string
   /** Default: `canonical` for both. */
   forms?(): Forms

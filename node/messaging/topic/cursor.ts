@@ -209,7 +209,7 @@ function leastKnown(one = 0, other = 0): number {
 
 export function parseCursorState(text: string): CursorState | undefined {
   const state = jsonOf(text)
-  // Older versions do not write `begun`. For them, `since` is a close approximation.
+  // If a stored state lacks `begun`, `since` is a close approximation.
   return isCursorState(state) ? { ...state, begun: state.begun ?? state.since } : undefined
 }
 

@@ -1,7 +1,4 @@
-/**
- * `recipientHeader` addresses a redriven record to one group. Other groups and subscriptions skip the record, except in
- * earlier versions, which deliver it again.
- */
+/** `recipientHeader` addresses a redriven record to one group. Other groups and subscriptions skip the record. */
 
 import { recipientHeader } from '../../base/message/headers.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'

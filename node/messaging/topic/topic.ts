@@ -1,6 +1,5 @@
 /** The `Topic` object that applications use. `sender.ts` has its methods for publishing. */
 
-import { GrapevineError } from '../../base/errors.ts'
 import type {
   CodecName,
   Group,
@@ -16,7 +15,7 @@ import type {
   TopicChange,
   TopicSettings,
 } from '../../base/types.ts'
-import { checkFunction, checkNames, checkObject, checkSignal } from '../../base/validate.ts'
+import { checkFunction, checkNames, checkObject, checkSignal, invalidOption } from '../../base/validate.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Codec } from './codec.ts'
 import { Sender, type SenderParts } from './sender.ts'
@@ -55,11 +54,9 @@ export class PublicTopic<T> extends Sender<T> implements Topic<T> {
     this.#parts.assertOpen()
     checkNames('subscribe', options)
     const { name, signal } = options
-    if (name === null) throw new GrapevineError('InvalidOption', 'name is null: leave it out', { option: 'name' })
+    if (name !== undefined && typeof name !== 'string') throw invalidOption('name', 'must be a string, or be left out')
     checkSignal(signal)
-    // Released versions accept a number as the name.
-    const named = name === undefined ? options : { ...options, name: String(name) }
-    return this.#parts.subscribe(withOwnDate(named), this.#parts.codec) as Subscription<T>
+    return this.#parts.subscribe(withOwnDate(options), this.#parts.codec) as Subscription<T>
   }
 
   async table(): Promise<Table<T>> {

@@ -23,7 +23,7 @@ export interface RelaysOptions extends Pick<FriendsOptions, 'host' | 'cards' | '
 /** What is known about one connection that this peer has dialled, or that leads to a dual-stack relay. */
 interface Route {
   readonly connection: Connection
-  /** Undefined until the friend has answered. Released versions never answer. */
+  /** Undefined until the friend has answered. */
   canDialBack: boolean | undefined
   isReserved: boolean
   isBusy: boolean

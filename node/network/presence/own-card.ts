@@ -177,7 +177,7 @@ export class OwnCard {
 
   checkLifetime(): void {
     if (!isLongLived(this.#signed.card) || this.#mesh.isLarge()) return
-    // The mesh has shrunk, or a peer of an earlier release has joined. That peer notices a death only by expiry.
+    // The mesh has shrunk, so peers notice a death only by expiry again.
     const { clock, random } = this.#options
     this.#earlyRenewal ??= clock.after(renewMsOf(this.#mesh.cards()) * random.float(), () => this.#issue())
   }

@@ -27,6 +27,8 @@ import { SchemaGate } from '../../messaging/topic/schema-gate.ts'
 import { Topics } from '../../messaging/topic/topics.ts'
 import { Traffic } from '../../messaging/topic/traffic.ts'
 import { ZoneCopy } from '../../messaging/topic/zone-copy.ts'
+import { DeadLetterUpgrade } from '../../upgrade/dead-letters.ts'
+import { QueueRuleUpgrade } from '../../upgrade/queue-rules.ts'
 import { type Assembly, type MessagingModules, modulesOf, type NetworkModules } from './assembly.ts'
 import { queueHostOf } from './queue-host.ts'
 
@@ -191,7 +193,8 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     isTemporary: (name) => temporary.has(name),
     refreshRegistry: () => topics.joined().then(() => exchange.current()),
     onDead: (...dead) => deadLetters.send(...dead),
-    onForwarding: () => deadLetters.forward(),
+    deriverOf: (catalog) => new QueueRuleUpgrade({ registry: network.queueRegistry, catalog, view, clock }),
+    onSweep: () => deadLetterUpgrade.look(),
   })
   onClose(() => queues.rules.close())
   onClose(() => heldSends.release())
@@ -204,6 +207,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     subjectCopies,
     delay: (...letter) => modulesOf(assembly).scheduler.delay(...letter),
   })
+  const deadLetterUpgrade: DeadLetterUpgrade = new DeadLetterUpgrade({ queues, deadLetters, view, clock })
   const requests = new Requests({ ...shared, groups })
   onClose(() => requests.close())
   const logs: Logs = new Logs({

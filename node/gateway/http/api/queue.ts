@@ -27,7 +27,7 @@ const receiveBody = queueRef.extend({
   runs: z.boolean().optional(),
   where: z.string().optional(),
 })
-/** The query parameter `batches` requests a binary response instead of JSON. Older peers ignore the parameter. */
+/** The query parameter `batches` requests a binary response instead of JSON. */
 const receiveQuery = z.object({ batches: z.string().optional() })
 const ackBody = queueRef.extend({ receipts: z.array(z.string()).max(limits.groupConcurrencyMax) })
 const settleBody = queueRef.extend({

@@ -27,8 +27,7 @@ export type Authored<T> = T & { by: PeerId }
 
 /**
  * A snapshot lists changes to these three settings in its field `changes`, and changes to all other settings in
- * `laterChanges`. The reason is that the first release (a641435) can change only these settings, and rejects a snapshot
- * with more than three entries in `changes`.
+ * `laterChanges`.
  */
 const firstSettings = ['visibilityMs', 'maxReceives', 'deadLetter']
 

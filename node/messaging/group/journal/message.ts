@@ -42,7 +42,7 @@ const leasedSlot = count.max(sharedSlots)
 const leasedSlotsMax = sharedSlots + 1
 const slotTerms = listOf(z.tuple([leasedSlot, count]), leasedSlotsMax)
 
-/** The maximum length of a snapshot's `laterChanges` list. It leaves room for settings that newer releases add. */
+/** The maximum length of a snapshot's `laterChanges` list. */
 const laterSettingsMax = 32
 const changeable = {
   visibilityMs: z.number().min(limits.queueVisibilityMsMin).max(limits.groupExtendMsMax),
@@ -55,12 +55,9 @@ const changeable = {
   strictPriority: z.boolean().optional(),
   maxLength: count.optional(),
   maxBytes: count.optional(),
-  /** An unknown value is ignored, because newer releases may add overflow policies. */
+  /** An unknown value is ignored. */
   overflow: z.enum(['drop-head', 'reject-publish']).optional().catch(undefined),
-  /**
-   * True if there is no delivery limit. We cannot send `maxReceives: 0` for this, because older releases reject that
-   * value. Older releases ignore `unlimited`, and use `maxReceives` as the limit.
-   */
+  /** True if there is no delivery limit. It overrides `maxReceives`, which is never stored as 0. */
   unlimited: z.boolean().optional(),
 }
 const settings = z
@@ -184,8 +181,7 @@ const message = z.discriminatedUnion('type', [
     records: listOf(z.tuple([slot, feed, count, delay]), limits.groupWorkMax),
     /**
      * Present only if an application identified the records by their receipts. Each record then has one pair `[attempt,
-     * isNack]` here. If `isNack` is false, the application extended the visibility timeout. Older releases ignore this
-     * field, and simply delay the records.
+     * isNack]` here. If `isNack` is false, the application extended the visibility timeout.
      */
     receipts: listOf(z.tuple([count, z.boolean()]), limits.groupWorkMax).optional(),
     era: era.optional(),
@@ -243,10 +239,7 @@ const message = z.discriminatedUnion('type', [
     /** `opened`, `changes` and `sought` are the winning `open`, `change` and `seek` messages, with their authors. */
     opened: opening.extend({ by: peer }),
     changes: listOf(change.extend({ by: peer }), 3).optional(),
-    /**
-     * Like `changes`, but for settings that did not exist in the first release (a641435). A separate field is needed,
-     * because that release rejects a snapshot with more than three entries in `changes`.
-     */
+    /** Like `changes`, but for the settings beyond `firstSettings` of `group-state.ts`. */
     laterChanges: listOf(change.extend({ by: peer }), laterSettingsMax).optional(),
     sought: seek.extend({ by: peer }).optional(),
     /** The highest term of each slot. */
@@ -345,10 +338,7 @@ export function encodeMessage(message: GroupMessage): Uint8Array {
   return Buffer.from(JSON.stringify({ ...message, known: { peers, slots } }))
 }
 
-/**
- * Decodes a control message. Returns `unknown` for a message type from a newer release, and undefined for invalid
- * input.
- */
+/** Decodes a control message. Returns `unknown` for a message of an unknown type, and undefined for invalid input. */
 export function decodeMessage(bytes: Uint8Array): GroupMessage | 'unknown' | undefined {
   try {
     const value: unknown = JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString())

@@ -62,17 +62,14 @@ export class BeatAcks {
   }
 
   /**
-   * Whether the member has acknowledged our heartbeat number `beat`. Also true for members of older releases, which
-   * never send acknowledgements.
+   * Whether the member has acknowledged our heartbeat number `beat`. Also true for a member that has sent no
+   * acknowledgements yet.
    */
   hasHeard(peer: PeerId, beat: number): boolean {
     return (this.#ackedBeats.get(peer) ?? Number.POSITIVE_INFINITY) >= beat
   }
 
-  /**
-   * Whether the member has acknowledged our heartbeat number `beat`. Members of older releases never send
-   * acknowledgements. For those members, this method returns false, whereas `hasHeard` returns true.
-   */
+  /** Like `hasHeard`, but false for a member that has sent no acknowledgements yet. */
   hasAcked(peer: PeerId, beat: number): boolean {
     return (this.#ackedBeats.get(peer) ?? 0) >= beat
   }

@@ -35,7 +35,7 @@ export interface BlockOrigin {
   readonly subject: string
 }
 
-/** Also issues tickets, because a leader of an earlier release would never answer a new call. */
+/** Also issues tickets. */
 const boundsCall: LeaderCall<
   { isConfirmed: boolean; wantsTicket?: boolean },
   Bounds & { ticket?: Ticket | undefined }
@@ -100,7 +100,7 @@ export class Blocks {
     })
   }
 
-  /** Asks the leader for a ticket. A leader of an earlier release checks none, so its ticket is valid in no term. */
+  /** Asks the leader for a ticket. */
   async issue(topic: TopicName, timeoutMs: number): Promise<Issued> {
     const asked = { isConfirmed: false, wantsTicket: true }
     const { ticket = { term: 0, count: 0 }, end } = await this.#logs.calls.ask(topic, boundsCall, asked, timeoutMs)

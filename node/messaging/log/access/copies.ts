@@ -62,9 +62,6 @@ export class Copies {
     const count = this.#possible(topic, wanted.count)
     const partition = logs.partition(topic)
     if (count <= 1 + (partition?.isLeading ? partition.voters.length >> 1 : 0)) return true
-    // A leader of an earlier version does not answer the call. Its commit needed a majority.
-    const leader = logs.leaderOf(topic)
-    if (leader !== undefined && logs.runOf(leader) === undefined) return true
     return (await this.reach(topic, { ...wanted, count }).then(() => true, expecting('ConfirmTimeout'))) === true
   }
 

@@ -1,6 +1,6 @@
 /**
  * Completes a log's settings by those of its namespace. A log with `inherits` takes all of them. Any other log takes
- * only the rules that are marked for all logs. Earlier releases set no marks, so an upgrade removes no records.
+ * only the rules that are marked for all logs.
  */
 import type { StoredSettings } from '../../../cluster/registry/topics.ts'
 

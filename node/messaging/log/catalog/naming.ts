@@ -41,8 +41,8 @@ export class Naming {
   async claim(name: TopicName, settings: LogSettings): Promise<Named> {
     const { entries, waits, me, registryFetched } = this.#options
     if (entries.find(name) === undefined) await registryFetched()
-    // Look for the log in the registry before claiming the name. Earlier releases created logs without claiming their
-    // names, so our claim could succeed although the log exists.
+    // Look for the log in the registry before claiming the name. A stored log may have no claim, so our claim could
+    // succeed although the log exists.
     await this.#fetch(name)
     for (;;) {
       if (waits.isClosed) throw closedError()

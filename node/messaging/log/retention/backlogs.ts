@@ -53,18 +53,12 @@ export class Backlogs {
     return this.#logs.calls.ask(topic, sizesCall, {}, limits.coordinatorCallMs)
   }
 
-  /** Returns the size on disk of the records from an offset on. An earlier release responds with the size of all. */
+  /** Returns the size on disk of the records from an offset on. */
   async bytesFrom(topic: TopicName, from: number): Promise<number> {
-    const { bytes, bytesFrom = bytes } = await this.#logs.calls.ask(
-      topic,
-      sizesCall,
-      { from },
-      limits.coordinatorCallMs,
-    )
-    return bytesFrom
+    return (await this.#logs.calls.ask(topic, sizesCall, { from }, limits.coordinatorCallMs)).bytesFrom ?? 0
   }
 
-  /** Finds where the newest records begin that take at most `bytes` on disk. An earlier release responds with 0. */
+  /** Finds where the newest records begin that take at most `bytes` on disk. */
   async startOfLast(topic: TopicName, bytes: number): Promise<number> {
     return (
       (await this.#logs.calls.ask(topic, sizesCall, { lastBytes: bytes }, limits.coordinatorCallMs)).startOfLast ?? 0

@@ -40,7 +40,7 @@ export interface Base extends Omit<ChainBase, 'opening'>, ContentBase {
 /** A base snapshot without the index of record keys. That index is rebuilt from the snapshot's records. */
 export type BaseState = Omit<Base, 'keys'>
 
-/** A snapshot of a log with blocks has its head in `blocksHead`, so that earlier versions refuse the snapshot. */
+/** A snapshot of a log with blocks has its head in `blocksHead`. */
 const fields = { head: 1, opening: 2, run: 3, register: 4, blocksHead: 10, producer: 11, storageTime: 12 } as const
 
 const producerState = z.object({

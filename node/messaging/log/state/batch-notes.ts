@@ -70,10 +70,7 @@ export interface BatchNotes {
   readonly hasBlocks?: boolean
 }
 
-/**
- * The runs of a batch of blocks are in a field that earlier versions do not know. Those versions then find too few
- * runs, and ignore the batch instead of assigning wrong offsets.
- */
+/** The runs of a batch of blocks have a field of their own, which also marks the batch as one of blocks. */
 const runFields = { records: 3, blocks: 8 } as const
 
 export function encodeNotes({ term, committed, removal, runs, changes, opening, hasBlocks }: BatchNotes): Uint8Array {
@@ -134,7 +131,7 @@ export function decodeRemoval(bytes: Uint8Array): Removal {
 /** Whether the first argument removes any records that the second argument keeps, or schedules more tombstones. */
 export function removesMore(removal: Removal, than: Removal): boolean {
   if (hasLaterOffset(removal, than)) return true
-  // A leader of an earlier release drops `tombstones`, so that field decides only between equal offsets.
+  // A later removal may lack `tombstones`, so that field decides only between equal offsets.
   const { tombstones: own } = removal
   if (own === undefined || hasLaterOffset(than, removal)) return false
   return own.end > (than.tombstones?.end ?? 0) || own.nextEnd > (than.tombstones?.nextEnd ?? 0)

@@ -78,7 +78,7 @@ export class StoredChain {
   registers = new Registers()
   producers: Producers
   times = new TimeIndex()
-  /** Whether the log has, or once had, blocks. Earlier versions cannot read such a log. */
+  /** Whether the log has, or once had, blocks. */
   hasBlocks: boolean
   /** For each producer with an open transaction, the keys that the key index gains if the transaction commits. */
   readonly #openKeys = new Map<number, Map<string, number>>()

@@ -1,6 +1,5 @@
 /**
- * Protobuf encoding of the messages of `/grapevine/log/1`. Decoders skip unknown fields and ignore unknown messages, so
- * that later versions can extend the protocol.
+ * Protobuf encoding of the messages of `/grapevine/log/1`. Decoders skip unknown fields and ignore unknown messages.
  */
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
@@ -35,14 +34,11 @@ export interface AppendItem {
    * key, the partition's last record must have this offset. Null means that no such last record may exist.
    */
   readonly expect?: number | null
-  /**
-   * Set only on the first record of an atomic group. The value is the number of records in that group. Older versions
-   * ignore the field.
-   */
+  /** Set only on the first record of an atomic group. The value is the number of records in that group. */
   readonly together?: number
   /** If set, a queue takes the record even above its length limit. */
   readonly isForced?: boolean
-  /** Set for a block whose producer's connections the leader orders. Older versions ignore the field. */
+  /** Set for a block whose producer's connections the leader orders. */
   readonly turn?: Turn
 }
 
@@ -120,7 +116,7 @@ export type LogMessage =
   | { type: 'behind'; held: Position; base: Position; piece: number }
   | { type: 'base'; base: Position; piece: number; count: number; bytes: Uint8Array }
   | { type: 'append'; request: AppendRequest }
-  /** Like `append`, but each record is a block. It is a separate message, which earlier versions ignore. */
+  /** Like `append`, but each record is a block. */
   | { type: 'blocks'; request: AppendRequest }
   /** See `leader-calls.ts`. A response without `json` declines the call. */
   | { type: 'call'; id: number; name: string; json: string; data?: Uint8Array | undefined }
@@ -440,12 +436,7 @@ const refusals = [...blockRefusals, 'outdated'] as const
 function encodeOutcome(outcome: AppendOutcome): Uint8Array {
   const out = new MessageWriter().int(1, outcome.number)
   if ('offset' in outcome) return out.int(2, outcome.offset).finish()
-  // Earlier versions know no closures. They read field 3, and report a conflict.
-  if ('closure' in outcome)
-    return out
-      .int(3, nothing)
-      .int(9, closures.indexOf(outcome.closure) + 1)
-      .finish()
+  if ('closure' in outcome) return out.int(9, closures.indexOf(outcome.closure) + 1).finish()
   if ('refusal' in outcome) return out.int(4, refusals.indexOf(outcome.refusal)).finish()
   return out.int(3, outcome.conflict === null ? nothing : outcome.conflict + firstOffset).finish()
 }

@@ -103,7 +103,6 @@ export interface Settled {
 }
 
 export interface SettleRequest {
-  /** A leader of an earlier release ignores this field, and only applies the acts. */
   readonly commit?: CommitRequest
   readonly acts: readonly WireAct[]
   /** The requests for messages that must stop waiting. */
@@ -124,7 +123,7 @@ export interface Counted {
   /** The number of messages in flight on each peer that has a consumer or holds a message. */
   readonly peers: readonly (readonly [PeerId, number])[]
   readonly isMigrating: boolean
-  /** The offset of the next message. Missing during a migration, and from a leader of an earlier release. */
+  /** The offset of the next message. Missing during a migration. */
   readonly end?: number | undefined
 }
 

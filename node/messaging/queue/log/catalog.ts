@@ -1,6 +1,6 @@
 /**
  * Finds, creates and deletes the hidden logs of queues. The claim on the log's name, `$queues.HASH`, fixes a queue's
- * engine. The log's registry entry names the queue, and is never rewritten, so no earlier version can strip that name.
+ * engine. The log's registry entry names the queue, and is never rewritten.
  */
 
 import { hash } from 'node:crypto'

@@ -131,7 +131,7 @@ export class LogQueues implements LogEngine {
     if (this.#host.subscribed().has(log.name)) this.#announceReader(log.name)
   }
 
-  /** Call this when a topic was deleted. A peer of an earlier version does not delete the log, so the leader does. */
+  /** Call this when a topic was deleted. The leader deletes the log too, in case the deleting peer has failed. */
   onDeleted(name: TopicName, isOwn: boolean): void {
     this.#closeOutdated(name)
     for (const log of this.catalog.allOf(name))

@@ -40,8 +40,8 @@ const request = z.discriminatedUnion('do', [
     run,
     selector: z.string().optional(),
   }),
-  // Added after 98695bed. The host sends a `record` reply for each message of one page, beginning with the message
-  // number `from` and ending before `until`. Its `done` reply has the `until` for the next page, if there is one.
+  // The host sends a `record` reply for each message of one page, beginning with the message number `from` and ending
+  // before `until`. Its `done` reply has the `until` for the next page, if there is one.
   z.object({
     do: z.literal('browse'),
     id,

@@ -52,7 +52,6 @@ export class QueueServer {
       const reply = queue === undefined ? ({ re: 'gone', id } as const) : this.#answer(from, queue, request)
       if (reply !== undefined) this.#options.reply(from, reply)
     } catch (error) {
-      // A newer peer may accept selectors that this version does not.
       if (!isError(error, 'InvalidSelector')) throw error
       this.#options.reply(from, { re: 'failed', id, reason: reasonOf(error) })
     }

@@ -27,8 +27,8 @@ export interface QueueTransportOptions extends Pick<RuleKeepingOptions, 'me' | '
 }
 
 /**
- * The name prefix of all inbox topics. It begins with `$replies.`, so that even the first release (a641435) treats
- * inboxes as transient topics. The rest of the prefix is unlikely to clash with the name of an application's topic.
+ * The name prefix of all inbox topics. It begins with `$replies.`, so inboxes are transient topics. The rest of the
+ * prefix is unlikely to clash with the name of an application's topic.
  */
 const inboxes = passingTopicOf('$replies.', '-temporary-queues-')
 
@@ -97,7 +97,7 @@ export class QueueTransport {
       try {
         this.#options.onMessage(publisher, decodeMessage(value, headers))
       } catch (error) {
-        // Skip messages that cannot be decoded, because a later version may send kinds that this version does not know.
+        // Skip messages that cannot be decoded.
         if (!(error instanceof WireError)) throw error
       }
     }
