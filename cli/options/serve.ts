@@ -17,8 +17,8 @@ const sets: Readonly<Record<string, readonly string[]>> = {
 }
 const words = ['plain', 'anonymous', 'no-admin']
 const settings = ['name', 'advertise', 'users', 'cert', 'key', 'ca', 'dialect']
-/** Only these protocols tell their clients an address. */
-const advertising = ['kafka', 'pulsar', 'pulsar-admin']
+/** Only these protocols tell their clients an address, or check the name by which clients call them. */
+const advertising = ['kafka', 'pulsar', 'pulsar-admin', 'sqs', 'rabbitmq-api', 'schema-registry']
 
 /** Parses a comma-separated list such as `sqs,kafka=HOST:PORT?plain&name=inside`, and adds it to `before`. */
 export function serving(text: string, before: readonly ListenerOptions[] = []): ListenerOptions[] {

@@ -310,6 +310,10 @@ export class Broker {
   }
 
   /** Whether clients may not publish to the exchange with this stored name. */
+  exchangeTypeOf(exchange: TopicName): string | undefined {
+    return this.#parts.routing.settings(exchange)?.type
+  }
+
   isInternal(exchange: TopicName): boolean {
     return this.#parts.routing.flags(exchange)?.isInternal === true
   }

@@ -232,7 +232,7 @@ class RunningPeer implements Peer {
       addresses: host.addresses(),
       ...(linkAddresses.length > 0 && { linkAddresses }),
       data,
-      mesh: this.#running.gate === undefined ? 'open' : 'secret',
+      mesh: this.#running.gate === undefined ? 'open' : this.#running.gate.isDefault ? 'account' : 'secret',
       since: this.#since,
       state: this.#draining ? 'draining' : this.#assembly.events.storage,
       settings: { keep, role, discover, confirmTimeoutMs, syncEveryMs, retention },

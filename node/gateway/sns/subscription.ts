@@ -25,6 +25,8 @@ const storedLabel = z.object({
   isEarly: z.literal(true).optional(),
   'sns-endpoint': z.string(),
   user: z.string(),
+  /** The base URL at which the subscriber reached a peer, unless that was just the peer's own address. */
+  base: z.string().optional(),
   attributes: z.record(z.string(), z.object({ value: z.string(), changedMs: z.number() })),
 })
 type Label = z.infer<typeof storedLabel>
@@ -124,9 +126,10 @@ export function addSubscription(
     user,
     attributes,
     isEarly,
-  }: Pick<Subscription, 'queue' | 'attributes'> & Pick<Label, 'user' | 'isEarly'> & { endpoint: string },
+    base,
+  }: Pick<Subscription, 'queue' | 'attributes'> & Pick<Label, 'user' | 'isEarly' | 'base'> & { endpoint: string },
 ): Promise<void> {
-  const label = { 'sns-endpoint': endpoint, user, isEarly, attributes: settingsOf(withoutEmpty(attributes), 0) }
+  const label = { 'sns-endpoint': endpoint, user, isEarly, base, attributes: settingsOf(withoutEmpty(attributes), 0) }
   return bind(topic, { id: idOf(topic, queue), queue }, label)
 }
 

@@ -29,6 +29,7 @@ import { assembleMessaging } from './messaging.ts'
 import { assembleNetwork } from './network.ts'
 import { assemblePushes } from './pushes.ts'
 import { noteFacts } from './registry-entries.ts'
+import { separationOf } from './separation.ts'
 
 /** How long the events from the peer's start are buffered for the application's first listener. */
 const earlyEventsMs = 1_000
@@ -208,8 +209,9 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   await modules.links.start()
 }
 
-async function discover(assembly: Assembly, { host, friends, gate }: Modules): Promise<void> {
-  assembly.discoveries = assembly.discovery(host, gate?.keyring.mesh ?? '')
+async function discover(assembly: Assembly, modules: Modules): Promise<void> {
+  const { host, friends, gate } = modules
+  assembly.discoveries = assembly.discovery(host, gate?.keyring.mesh ?? '', separationOf(assembly, modules))
   for (const discovery of assembly.discoveries) {
     const self = { id: host.id, addresses: host.addresses() }
     await discovery.start(self, (peer, addresses) => friends.found(peer, addresses))
