@@ -23,6 +23,7 @@ import {
   systemRandom,
   turnBetweenWrites,
 } from './network/host/system.ts'
+import { systemLock } from './network/host/system-lock.ts'
 import { systemNetwork } from './network/host/system-network.ts'
 import { systemWeb } from './network/host/system-web.ts'
 import { systemWideArea } from './network/host/wide/system.ts'
@@ -53,6 +54,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
         : metrics.measured(systemDisk(data, { everyMs: checked.syncEveryMs, clock: systemClock, turn })),
     openState: () => openClaimed(checked),
     network: systemNetwork,
+    lock: () => systemLock(data, systemRandom),
     wideArea: systemWideArea,
     web: systemWeb(),
     isBusy: systemIsBusy,

@@ -53,7 +53,7 @@ async function sendAll(world: World, send: Service, count: number, { pace }: Loa
 async function startServices(world: World, { type }: Load, onMessage: () => void): Promise<Service[]> {
   const connectors = []
   for (let at = 0; at < peers; at++) {
-    const host = world.addPeer({ join: [...world.peers], expectPeers: peers, neverAlone: true })
+    const host = world.addPeer({ join: [...world.peers], expectPeers: peers })
     await host.start()
     const { listener } = await host.within(() => openAmqp({ peer: host.peer }))
     connectors.push({

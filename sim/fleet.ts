@@ -23,26 +23,22 @@ export class Fleet {
   /** The number of the latest attempt to start each peer. The results of older attempts are ignored. */
   readonly #attempts = new Map<string, number>()
 
-  constructor(world: World, history: History, { peers, workload, mixed }: Pick<Plan, 'peers' | 'workload' | 'mixed'>) {
+  constructor(world: World, history: History, { peers, workload }: Pick<Plan, 'peers' | 'workload'>) {
     this.world = world
     this.history = history
     const { amnesic = [], names, kafka, gateways, metadata } = workload
     this.needsMajority = Boolean(
       kafka || metadata || gateways?.queues.some(({ kind }) => kind === 'quorum' || kind === 'fifo'),
     )
-    const expectPeers =
-      names?.expectsPeers || this.needsMajority ? peers.filter(({ role }) => role !== 'guest').length : 1
+    const expectPeers = names?.expectsPeers ? peers.filter(isServer).length : 1
     const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
     const batches = new Map<string, StoredBatch>()
-    const ofServers = mixed && { ...mixed, expectPeers: peers.filter(isServer).length }
     for (const plan of peers) {
       const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } = plan
       if (router) world.network.behindRouters.add(name)
       const peer = world.addPeer({
         name,
-        ...(mixed === undefined ? { expectPeers } : isServer(plan) && ofServers),
-        ...(metadata && { mesh: 'metadata' }),
-        ...(metadata && isServer(plan) && { neverAlone: true, production: metadata.production }),
+        ...(isServer(plan) && { expectPeers }),
         amnesic: amnesic.includes(name),
         join: join.map((other) => ({ address: `/memory/${other}` })),
         ...(role === undefined ? {} : { role }),

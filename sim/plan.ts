@@ -231,8 +231,8 @@ export interface WorkloadPlan {
   gateways?: GatewaysPlan
   kafka?: KafkaPlan
   mqtt?: MqttPlan
-  /** Without `production`, the servers run with `neverAlone`. */
-  metadata?: { production: boolean }
+  /** Whether services change bindings and permissions. */
+  metadata?: true
   pulsar?: PulsarPlan
   /** Whether the queue from which the `commits` workload takes its orders is on a log. */
   hasOrdersOnLog?: boolean

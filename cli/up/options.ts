@@ -90,7 +90,7 @@ function addFirstOptions(command: Command): void {
     .addOption(
       new Option(
         '--production',
-        'turn on --never-alone and --never-drop, expect three peers unless --expect-peers says otherwise, and refuse to start without a cluster secret or a data directory. Changes of queues, bindings and users then need a majority, which the cluster keeps as a setting',
+        'turn on --never-alone and --never-drop, expect three peers unless --expect-peers says otherwise, and refuse to start without a cluster secret or a data directory',
       ).conflicts('ephemeral'),
     )
 }
@@ -114,7 +114,7 @@ function addClusterOptions(command: Command): void {
     .addOption(network('--no-discovery'))
     .option(
       '--expect-peers <n>',
-      'the number of peers that a new cluster starts with. The first log is created only after this many peers have found each other (default: 1)',
+      'the number of peers that a new cluster starts with. It is founded once a majority of them has met (default: the length of a --join list that names this peer)',
       atLeastOne,
     )
     .option(
@@ -135,7 +135,6 @@ function addClusterOptions(command: Command): void {
         'if the peer of the data directory was removed from its cluster, move its files to a subdirectory, and join as a new peer',
       ).conflicts('ephemeral'),
     )
-    .option('--no-production', 'let peers use and change queues, bindings and users without a majority again')
 }
 
 function addLinkOptions(command: Command): void {
@@ -162,9 +161,12 @@ function addStorageOptions(command: Command): void {
     .option('--ephemeral', 'keep all data in memory instead of in a data directory')
     .option(
       '--never-alone',
-      'make every confirmation in the whole cluster wait for a copy on a second disk, once the cluster has or expects two members. The cluster keeps this setting',
+      'make one of two members wait for the other even if that member is known to be down. The cluster keeps this setting',
     )
-    .option('--no-never-alone', 'let a peer that is cut off confirm alone again (the default of a new cluster)')
+    .option(
+      '--no-never-alone',
+      'let one of two members go on alone while the other is known to be down (the default of a new cluster)',
+    )
     .option(
       '--never-drop',
       'keep the unacknowledged messages of all queues and durable subscribers of subjects, and records that no other replica has yet, despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',

@@ -127,7 +127,7 @@ export interface ErrorData {
   BacklogFull: { log: string; partition: number }
   /**
    * A majority of a partition's voters is unreachable, or a majority of the council, which approves the names of new
-   * logs, and with `production` all metadata (`log` is then empty). `missing` lists the unreachable peers.
+   * logs, and all metadata (`log` is then empty). `missing` lists the unreachable peers.
    */
   NoMajority: { log: string; partition: number; missing: string[] }
   /** The next record to read, at `offset`, has been removed. `first` is the offset of the oldest remaining record. */

@@ -198,6 +198,17 @@ export interface Web {
   close(): void
 }
 
+/** Held by a running peer, and freed by the system when the peer's process ends. */
+export interface Lock {
+  /** 32 random hex digits, which are new for each run. */
+  readonly name: string
+  /** Identifies the file system of the data directory on this machine. */
+  readonly device: number | undefined
+  /** Calls `onHeld` if the lock is held on this machine, and after that `onFree` when it is freed. */
+  watch(name: string, events: { onHeld(): void; onFree(): void }): Timer
+  release(): void
+}
+
 /** Collects metrics. Its methods are called once per batch, and never once per record. */
 export interface Meter {
   /**
@@ -242,6 +253,8 @@ export interface Ports<C extends Timers = Clock> {
    * and a handshake succeeds only if both sides use the same value.
    */
   network(prologue: Uint8Array, connectionsMax?: number): NetworkParts
+  /** Without this port, only an orderly stop shows other peers that this peer is down. */
+  lock?: (() => Promise<Lock | undefined>) | undefined
   /** Without this port, the peer neither uses nor offers relays. */
   wideArea?: WideArea
   /** Without this port, the peer pushes no queue. */

@@ -191,7 +191,7 @@ export class Producer {
   }
 
   #mustCheck({ changes }: Destination): boolean {
-    return changes !== undefined && this.outcomes.isConfirmed && this.#parts.view.isShared
+    return changes !== undefined && this.outcomes.isConfirmed && this.#parts.view.isStrict
   }
 
   /**

@@ -38,8 +38,7 @@ export async function commit(
   more: readonly Write[] = [],
 ): Promise<void> {
   const { view } = parts
-  const { isStrict } = view
-  // A commit is whole or absent, so a strict view takes the barrier first instead of routing again.
+  // A commit is whole or absent, so it takes the barrier first instead of routing again.
   const hasBindings = sends.some(({ envelope }) => (envelope.exchange ?? envelope.subject) !== undefined)
   await (hasBindings ? view.barrier() : view.fresh())
   const routed = await route(parts, guard, sends)
@@ -53,25 +52,6 @@ export async function commit(
   } of routed)
     flow?.onPublished(targets.length + (sendToOthers ? 1 : 0), onUnroutable !== undefined)
   await sendToTemporary(parts, routed)
-  if (!isStrict && hasBindings && view.isShared) await routeAgain(parts, guard, routed)
-}
-
-/** Adds the queues whose bindings have arrived while the commit was waiting for other peers. */
-async function routeAgain(parts: BrokerParts, guard: Guard, committed: readonly Routed[]): Promise<void> {
-  const { view } = parts
-  await view.check(0)
-  try {
-    const routed = committed
-      .filter(({ destination: { changes = view.changes } }) => changes !== view.changes)
-      .map((send) => ({ ...send, destination: new Destinations(parts, send.guard ?? guard).again(send.destination) }))
-    const writes = await admit(parts, routed)
-    if (writes.length > 0) await parts.commits.commit(writes, [])
-    await sendToTemporary(parts, routed)
-  } catch (error) {
-    parts.clock.tasks.report('route a commit again', error, [...brokerErrors, 'CommitUnknown'])
-    const sentence = `the commit has happened, but a queue that was bound meanwhile did not take its messages: ${(error as Error).message}`
-    throw new GrapevineError('CommitUnknown', sentence, { id: '' }, error)
-  }
 }
 
 /** Temporary queues keep nothing across a crash, so they come after the commit. A full queue drops messages. */

@@ -78,19 +78,17 @@ export interface PeerOptions {
   keep?: number
   /**
    * If true, turns on `neverAlone` and `neverDrop`, and makes 3 the default of `expectPeers`. The peer then needs
-   * `data` and a cluster secret. In the whole cluster, changes of queues, bindings and users then need a majority, and
-   * are in force on every peer. The cluster keeps that until a member with a disk starts with `false`.
+   * `data` and a cluster secret. Default: false.
    */
   production?: boolean
   /**
-   * The number of peers that a new cluster starts with. Creating the cluster's first log waits until this many peers
-   * know each other, so that peers that start together cannot form two separate clusters. Default: 1.
+   * The number of peers that a new cluster starts with. The cluster is founded once a majority of them has met, so
+   * that peers that start apart cannot form two clusters. Default: the length of a `join` list that names this peer.
    */
   expectPeers?: number
   /**
-   * Changes a setting of the whole cluster. If true, every confirmation waits until two disks have the record, once the
-   * cluster has or expects two members with disks. If false, a peer that is cut off confirms alone.
-   * By default, the cluster keeps its setting, which is false at first.
+   * Changes a setting of the whole cluster. If true, one of two members with disks waits for its partner even if the
+   * partner is known to be down. By default, the cluster keeps its setting, which is false at first.
    */
   neverAlone?: boolean
   /**

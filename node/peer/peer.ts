@@ -221,9 +221,10 @@ class RunningPeer implements Peer {
 
   async status(): Promise<PeerStatus> {
     await this.#running.store.space.measure()
-    const { host, store, presence, friends, placement, broker, secondDisk } = this.#running
+    const { host, store, presence, friends, placement, broker, secondDisk, view, pair } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     const guests = this.#running.membership.list.guests()
+    const waiting = secondDisk.isMissing || view.isLost ? secondDisk.advice() : ''
     const linkAddresses = this.#running.links.addresses
     return {
       id: host.id,
@@ -241,7 +242,8 @@ class RunningPeer implements Peer {
       neverAlone: secondDisk.isOn,
       confirmedAlone: secondDisk.loneRecords,
       production: this.#assembly.options.production === true,
-      strictMetadata: this.#running.view.isStrict,
+      ...(waiting && { waiting }),
+      ...(pair.isOnOneDisk && { sharesDiskWith: pair.partner }),
       ...(placement.unsent.removed > 0 && { unsentRemoved: placement.unsent.removed }),
       ...(guests.length > 0 && { guests }),
       troubles: [...this.#assembly.events.troubles],

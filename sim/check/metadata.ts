@@ -13,7 +13,7 @@ export class Metadata implements Judge {
 
   coverage(): Coverage[] {
     return [
-      tally('G10', 'confirmed messages follow a confirmed binding', this.#bound(), this.#excuseOf),
+      tally('G10', 'confirmed messages follow a confirmed binding', this.#bound()),
       tally('G10', 'no message follows a removed binding or permission', this.#forbidden()),
     ]
   }
@@ -29,7 +29,7 @@ export class Metadata implements Judge {
     if (plan.workload.metadata === undefined) return []
     const { finished, failures, emptyAt } = history.metadata
     const stuck = plan.peers.filter(({ name }) => !finished.has(name))
-    const skipped = this.#bound().filter((probe) => !probe.isReceived && this.#excuseOf(probe) === undefined)
+    const skipped = this.#bound().filter((probe) => !probe.isReceived)
     return [
       ...stuck.map(({ name }) => `${name} cannot change a binding and publish: ${failures.get(name) ?? 'no answer'}`),
       ...(emptyAt > 0 ? [] : ['the queue has not been emptied']),
@@ -39,13 +39,6 @@ export class Metadata implements Judge {
 
   #bound(): Probe[] {
     return this.#evidence.history.metadata.probes.filter((probe) => probe.isConfirmed && stateDuring(probe, 0) === true)
-  }
-
-  /** Without `production`, a peer catches up only with the peers that it waits for, so all of them must know. */
-  readonly #excuseOf = ({ wasKnown, wasLost }: Probe): string | undefined => {
-    if (this.#evidence.plan.workload.metadata?.production === true) return undefined
-    if (!wasKnown) return 'without production, another peer did not have the binding yet'
-    return wasLost ? 'without production, another peer had lost the binding with its state' : undefined
   }
 
   /** A peer whose connections have just broken may go on for as long as its view is fresh. */

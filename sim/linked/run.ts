@@ -22,7 +22,7 @@ const settleMs = 180_000
 export async function runLinked(seed: number): Promise<LinkedResult> {
   const shape = shapes[seed % shapes.length] as Shape
   const [ledger, faults] = [new Ledger(), [] as string[]]
-  await simulate({ peers: peersOf(shape, seed % 8 < 4), seed, limitMs: 30 * 3_600_000 }, async (world) => {
+  await simulate({ peers: peersOf(shape), seed, limitMs: 30 * 3_600_000 }, async (world) => {
     const meshes = Map.groupBy(world.peers, ({ name }) => name.split('-')[0] as string)
     const stage: Stage = { world, meshes, ledger, say: (line) => void faults.push(`${world.now} ms: ${line}`) }
     const classic = new Set(world.random() < 0.3 && shape.meshes.hub ? ['orders'] : [])

@@ -66,12 +66,11 @@ export const shapes: readonly Shape[] = [
   ring,
 ]
 
-/** Only with `production` does a peer with an empty disk wait until it knows that a queue is on a log (G10). */
-export function peersOf({ meshes, links, special }: Shape, isStrict: boolean): SimulatedPeerOptions[] {
+export function peersOf({ meshes, links }: Shape): SimulatedPeerOptions[] {
   return Object.entries(meshes).flatMap(([cluster, length]) =>
     Array.from({ length }, (_, at) => ({
-      ...{ name: `${cluster}-${at}`, cluster, expectPeers: length, ...(length > 2 && { neverAlone: true }) },
-      production: isStrict || (special === 'wipe' && cluster === 'hub'),
+      name: `${cluster}-${at}`,
+      cluster,
       isHub: links.some(({ hub }) => hub === cluster),
     })),
   )

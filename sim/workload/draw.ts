@@ -170,8 +170,8 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   mqtt: ({ seed, plan }) => {
     plan.mqtt = drawMqtt(new Rng(`${seed}/mqtt`))
   },
-  metadata: ({ seed, plan }) => {
-    plan.metadata = { production: new Rng(`${seed}/metadata`).chance(0.7) }
+  metadata: ({ plan }) => {
+    plan.metadata = true
   },
   pulsar: ({ seed, names, plan }) => {
     plan.pulsar = drawPulsar(new Rng(`${seed}/pulsar`), names)

@@ -24,7 +24,7 @@ export function logFindings({ logs = [], mesh = [], members = [] }: Facts): Find
       'log-waits',
       `${fault}. Unreachable voters: ${peers.join(', ')}.`,
       canReturn
-        ? 'Restart these peers with their data directories. If they are permanently lost, run `grapevine log recover`.'
+        ? 'Restart these peers with their data directories. If a peer is lost for good, run `grapevine peer delete PEER --force`.'
         : 'These peers were removed, or now run with other data directories. Run `grapevine log recover`.',
     )
   })

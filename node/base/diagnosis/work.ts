@@ -1,27 +1,21 @@
 import type { Member } from '../types.ts'
 import { commandText } from '../wire/shell.ts'
 import type { Facts } from './facts.ts'
-import { type Finding, many, risk } from './finding.ts'
+import { type Finding, peerText, risk, wrong } from './finding.ts'
 
 export function workFindings({ inventory, status, members = [] }: Facts): Finding[] {
   const classic = inventory?.queues.flatMap(({ storedName, shouldMigrate }) => (shouldMigrate ? storedName : []))
-  return [...loneFindings(status), ...productionFindings(status, members), ...classicFindings(classic ?? [])]
+  return [...confirmationFindings(status, members), ...classicFindings(classic ?? [])]
 }
 
-function loneFindings(status: Facts['status']): Finding[] {
-  if (!status?.confirmedAlone || status.neverAlone) return []
-  const says = `This peer has confirmed ${many(status.confirmedAlone, 'record')} without a second disk. A single failure at such a time loses them.`
-  const advice = 'To make the whole cluster wait for a second disk, restart any peer with `grapevine up --never-alone`.'
-  return [risk('confirmed-alone', says, advice)]
-}
-
-function productionFindings(status: Facts['status'], members: readonly Member[]): Finding[] {
-  const servers = members.filter(({ isInMemory }) => !isInMemory)
-  if (status?.production !== false || servers.length < 3 || !servers.some(({ id }) => id === status.id)) return []
-  const says = `The cluster has ${servers.length} members with disks, but this peer runs without --production.`
-  const advice =
-    'Restart the peers one at a time with a cluster secret and `grapevine up --production`. Confirmations then wait for two disks, and limits refuse messages instead of dropping them.'
-  return [risk('not-production', says, advice)]
+function confirmationFindings(status: Facts['status'], members: readonly Member[]): Finding[] {
+  const isJoining = status?.troubles.some(({ type }) => type === 'not-joined')
+  if (status?.waiting !== undefined && !isJoining)
+    return [wrong('waiting', 'This peer reaches too few members, so it confirms no messages.', status.waiting)]
+  const partner = members.find(({ id }) => id === status?.sharesDiskWith)
+  if (partner === undefined) return []
+  const says = `This peer and ${peerText(partner)} keep their copies on one disk, whose failure loses both.`
+  return [risk('one-disk', says, 'Move one data directory to another disk, or add a peer on another machine.')]
 }
 
 function classicFindings(names: readonly string[]): Finding[] {

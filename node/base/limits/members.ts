@@ -47,6 +47,10 @@ export const membersLimits = {
   claimRoundStepMax: 1_024,
   /** Absent peers whose time of absence is tracked. Above the limit, the oldest peer's timer restarts. */
   absencesMax: 1_000,
+  /** Connections to a peer's lock. Above the limit, a watcher does not learn that the peer is down. */
+  lockWatchersMax: 64,
+  /** Members in memory whose locks a peer watches. If another member is killed, the peer waits for `memberAbsentMs`. */
+  locksWatchedMax: 8,
   /** How many remembered peers a starting peer dials before it concludes that it is the only peer in the cluster. */
   rememberedTriedMax: 8,
   /** How often a peer saves which topics the other members store. The saved list is used while a member is absent. */

@@ -78,12 +78,10 @@ export const presenceLimits = {
   registryTellMs: 1 * second,
   /** For this long after its start, a new peer holds back messages while it lacks the registry (guess). */
   registryFirstSyncMs: 15 * second,
-  /** Confirmations wait for a new friend's registry entries until no new entry has arrived for this long (guess). */
-  registryMatchMs: 3 * second,
   /** Lookups of unknown names ask the friends for new entries at most this often, unless they need a majority. */
   viewRefreshMs: 250,
   /**
-   * With `production`, a peer routes and delivers for this long after a barrier began. It must not exceed
+   * A peer routes and delivers for this long after a barrier began. It must not exceed
    * `registryTellMs`, or a silent peer could still use an entry whose removal was confirmed.
    */
   viewFreshMs: 1 * second,

@@ -101,12 +101,12 @@ export const topicLimits = {
   lastRecordMs: 5 * second,
   drainMs: 8 * second,
   /**
-   * The least and the longest time for which the publishes of a new peer in memory wait for the cluster in `join`. The
-   * least time applies if all addresses refuse connections. The peer then warns, and confirms from its memory.
+   * The least and the longest time after which a new peer reports that no member has admitted it. The least time
+   * applies if all join addresses refuse connections.
    */
   joinWaitMsMin: 1.5 * second,
   joinWaitMsMax: 10 * second,
-  /** The failed handshakes of a peer in memory that has never met its cluster. At the limit, its publishes fail. */
+  /** The failed handshakes of a peer that has never met its cluster. At the limit, its publishes fail. */
   joinHandshakesMax: 3,
   /**
    * Deleted keys that a table remembers, at 200 B each. Above the limit, the oldest deletion is forgotten, and a late

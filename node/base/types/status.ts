@@ -118,8 +118,10 @@ export interface PeerStatus {
   unsentRemoved?: number
   /** Whether this peer runs with `production`. */
   production?: boolean
-  /** Whether metadata needs a majority, as in a formed cluster with `production`. */
-  strictMetadata?: boolean
+  /** Set while too few members are running for a confirmation. Says which members are missing, and what to do. */
+  waiting?: string
+  /** The other member of a pair, if both data directories are on one disk. */
+  sharesDiskWith?: PeerId | undefined
   /** The other running guests, and all guests that have a data directory. Missing if there are none. */
   guests?: Guest[]
   /** The last 50 events that reported a problem since the peer started, oldest first. */

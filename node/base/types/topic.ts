@@ -9,8 +9,7 @@ export interface PublishOptions {
   headers?: Headers
   /**
    * How many *other* peers must have the record on disk before `publish` resolves. `auto` (default) requires two
-   * disks, including this peer's, or as many as it can reach. With `neverAlone` or three zones, a peer that is cut off
-   * waits instead.
+   * disks of members, or the one disk of a cluster that has no more. A peer that is cut off waits.
    */
   confirm?: number | 'auto'
   /**

@@ -5,6 +5,7 @@ import { MessageReader, MessageWriter } from '../../base/wire/protobuf.ts'
 import { synced } from '../../storage/store/feed-state.ts'
 import { keyCheckKey } from '../../storage/store/identity.ts'
 import { lossKey } from '../../storage/store/state/loss.ts'
+import { aloneKey } from '../members/pair.ts'
 
 type Row = [key: string, value: Uint8Array]
 
@@ -21,6 +22,8 @@ const dropped = [
   'registry/temporary/',
   'registry/consumer/',
   'registry/binding/peer/',
+  // The right to go on alone. The partner may have taken it since the backup.
+  aloneKey,
   // A restored peer may lack records, so it must not recover its logs as it does after damage.
   lossKey,
 ]

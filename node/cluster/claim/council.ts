@@ -21,13 +21,12 @@ import type { Promises } from './promises.ts'
 import { Rounds } from './rounds.ts'
 import { Succession, type SuccessionOptions } from './succession.ts'
 
-export interface CouncilOptions extends Pick<SuccessionOptions, 'view'> {
+export interface CouncilOptions extends Pick<SuccessionOptions, 'view' | 'awaitsMember'> {
   readonly me: PeerId
   readonly members: Members
   readonly calls: Calls
   readonly clock: Clock
   readonly random: Random
-  readonly expectPeers: number
   readonly roundTrips: RoundTrips
   links(): readonly Link[]
   onCouncil(): void
@@ -157,7 +156,7 @@ export class CouncilKeeper {
       this.#yieldUntil = this.#options.clock.now() + this.attemptMs(0)
     await this.#promises.save()
     if (question.type !== 'seal' && question.type !== 'elect') return { council, verdict }
-    return { council, verdict: { ...verdict, known: topRanked(this.#options.members.known()) } }
+    return { council, verdict: { ...verdict, known: topRanked(this.#succession.known()) } }
   }
 
   #follow(council: Council): void {

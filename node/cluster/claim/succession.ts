@@ -19,9 +19,9 @@ export interface SuccessionOptions {
   readonly members: Members
   readonly rounds: Rounds
   readonly invariants: Invariants
-  readonly view: Pick<View, 'isStrict' | 'inherit'>
-  /** The number of members that must be known before the first council is elected. */
-  readonly expectPeers: number
+  readonly view: Pick<View, 'inherit'>
+  /** Whether this peer has lost its state, and with it the other members. It must not elect a council of its own. */
+  readonly awaitsMember: boolean
   newId(): string
   onElected(council: Council): void
 }
@@ -40,10 +40,10 @@ export class Succession {
     this.#options = options
   }
 
-  /** Returns the members that this peer knows. A guest that knows no member counts itself as the only member. */
+  /** Returns the members that elect. A guest that knows no member counts itself as the only member. */
   known(): KnownMember[] {
     const { me, members } = this.#options
-    const known = members.known()
+    const known = members.known().filter(({ hasDisk }) => hasDisk || !members.disks.exist)
     return known.length > 0 ? known : [{ peer: me, hasDisk: false, isPresent: true }]
   }
 
@@ -63,7 +63,7 @@ export class Succession {
     const chosen = chooseVoters({
       voters: arbiters,
       // If the last member to stop became the only arbiter, the others could not serve until it has returned.
-      awaitsStopped: this.#options.view.isStrict,
+      awaitsStopped: members.disks.exist,
       replicas: limits.councilSizeMax,
       candidates: rankedByHash(withDisk.length > 0 ? withDisk : staying).map(({ peer }) => peer),
       isThere: (peer) => members.cardOf(peer) !== undefined && isFit(peer),
@@ -94,7 +94,7 @@ export class Succession {
   /** Makes one attempt to elect the next council. The attempt ends early if `signal` aborts. */
   async attempt(council: Council, signal: AbortSignal): Promise<void> {
     const { rounds, newId, onElected, invariants } = this.#options
-    if (invariants.isBroken) return
+    if (invariants.isBroken || !this.#reachesElector()) return
     if (council.epoch === 0 && !(await this.#awaitDiscovery(signal))) return
     const ballot = { round: ++this.#round, by: newId() }
     this.ballot = ballot
@@ -115,14 +115,20 @@ export class Succession {
     if ((await this.#vote(council, signal, elect)) !== undefined) onElected(next)
   }
 
+  /** A peer that reaches no disk must not take the place of the members that have one. */
+  #reachesElector(): boolean {
+    const { me, members } = this.#options
+    const isReached = !members.disks.exist || members.entries.has(me) || members.reachable().some(() => true)
+    if (!isReached) this.missing = members.missing()
+    return isReached
+  }
+
   async #awaitDiscovery(signal: AbortSignal): Promise<boolean> {
-    const { members, rounds, expectPeers } = this.#options
+    const { members, rounds, awaitsMember } = this.#options
     await members.triedAll(signal)
-    const lacking = () => expectPeers - members.known().length
-    const mustWait = () => (expectPeers > 1 && lacking() > 0) || members.unanswered().length > 0
+    const mustWait = () => !members.isAdmitted || (awaitsMember && members.known().length < 2)
     while (!signal.aborted && mustWait()) await rounds.pause(50, [signal])
-    this.missing = [...new Set([...members.untried(), ...members.unanswered()])]
-    if (expectPeers > 1 && lacking() > 0) this.missing = [`${lacking()} of ${expectPeers} expected peers`]
+    this.missing = mustWait() ? ['the other members'] : members.untried()
     return !signal.aborted
   }
 
@@ -162,7 +168,7 @@ export class Succession {
     const { rounds } = this.#options
     const verdict = await rounds.ask(peer, council, { type: 'seal', ballot }, signal)
     if (verdict?.outcome !== 'granted') return verdict
-    if (this.#options.view.isStrict && !(await this.#inherit(peer, 'read'))) return undefined
+    if (!(await this.#inherit(peer, 'read'))) return undefined
     if (!verdict.hasTable) return verdict
     const rows: Row[] = []
     for (let isLast = false; !isLast; ) {
@@ -176,8 +182,8 @@ export class Succession {
 
   /** Moves the registry's entries along with the table of names. Returns false if the peer does not answer. */
   async #inherit(peer: PeerId, purpose: Purpose): Promise<boolean> {
-    const moving = this.#options.view.inherit(peer, purpose)?.then(() => true)
-    return (await moving?.catch(expecting('NoMajority', 'PeerClosed'))) === true
+    const moving = this.#options.view.inherit(peer, purpose).then(() => true)
+    return (await moving.catch(expecting('NoMajority', 'PeerClosed'))) === true
   }
 
   /**
@@ -200,7 +206,7 @@ export class Succession {
     const next = { epoch: council.epoch + 1, id, origin, arbiters, inMemory: arbiters.filter(isInMemory), away }
     const rows = newestRows(sealed)
     const ask = async (peer: PeerId, over: AbortSignal) => {
-      if (this.#options.view.isStrict && !(await this.#inherit(peer, 'write'))) return undefined
+      if (!(await this.#inherit(peer, 'write'))) return undefined
       for (let from = 0; ; ) {
         const page = pageOf(rows, from)
         const verdict = await rounds.ask(peer, council, { type: 'install', next, ...page }, over)

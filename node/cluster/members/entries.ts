@@ -20,6 +20,8 @@ const memberRecord = z.object({
   isStopped: z.boolean(),
   /** The peer's option `expectPeers`, if it is above 1. */
   expects: z.int().optional(),
+  /** Set until another member has admitted the peer, or the peer has founded a cluster. */
+  isJoining: z.literal(true).optional(),
   /** Set if the member has restarted as a guest. It remains a member until it has handed over. */
   resignation: z.enum(['begun', 'done']).optional(),
 })
@@ -48,7 +50,7 @@ export const memberKinds: readonly EntryKind[] = [
 ]
 
 interface Summary {
-  readonly count: number
+  readonly peers: readonly PeerId[]
   readonly expected: number
   readonly hasRemovals: boolean
 }
@@ -80,6 +82,11 @@ export class MemberEntries {
     return this.#members.size > Number(this.#members.has(me))
   }
 
+  /** Whether `me` has been in a founded cluster with another member. */
+  isFounded(me: PeerId): boolean {
+    return this.knowsOther(me) && this.#members.values().some(({ isJoining }) => !isJoining)
+  }
+
   has(peer: PeerId): boolean {
     const record = this.#members.get(peer)
     return record !== undefined && record.resignation !== 'done' && this.removalOf(peer) !== 'done'
@@ -92,7 +99,12 @@ export class MemberEntries {
 
   /** The length of `peers()`. */
   get count(): number {
-    return this.#summarised.count
+    return this.#summarised.peers.length
+  }
+
+  /** The members, if there are exactly two. */
+  get pair(): readonly PeerId[] | undefined {
+    return this.count === 2 ? this.#summarised.peers : undefined
   }
 
   /** The largest number of peers that a member expects. */
@@ -108,7 +120,7 @@ export class MemberEntries {
   /** Cached, because each confirmation asks. */
   get #summarised(): Summary {
     this.#summary ??= {
-      count: this.peers().length,
+      peers: this.peers(),
       expected: this.#members.values().reduce((most, { expects = 1 }) => Math.max(most, expects), 1),
       hasRemovals:
         this.#removals.keys().some((peer) => this.#members.has(peer) || !this.#guests.has(peer)) ||

@@ -6,7 +6,7 @@
 
 import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, Timer } from '../../base/ports.ts'
+import type { Clock, Lock, Timer } from '../../base/ports.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { setBounded } from '../../base/wire/maps.ts'
@@ -15,6 +15,7 @@ import type { Card } from '../../network/presence/card.ts'
 import type { Presence } from '../../network/presence/presence.ts'
 import { Disks } from './disks.ts'
 import type { MemberEntries, MemberRecord } from './entries.ts'
+import { Locks } from './locks.ts'
 import type { Departure } from './voters.ts'
 
 export interface MembersOptions {
@@ -31,8 +32,11 @@ export interface MembersOptions {
    * concluded that it is alone.
    */
   searched(): Promise<void>
-  /** Returns the addresses and DNS names in `join`, and whether one of them has led to a peer, be it this peer. */
-  joins(): { readonly targets: readonly string[]; readonly isAnswered: boolean }
+  /** Whether this peer has the option `join`. */
+  hasJoin: boolean
+  lock: Lock | undefined
+  /** Called when a member is lost or known to be down, and when a confirmation may need other copies than before. */
+  onChange(): void
 }
 
 /** A member that counts in cluster-wide decisions, such as the choice of the council. */
@@ -61,6 +65,7 @@ const lookMs = 50
 export class Members {
   readonly entries: MemberEntries
   readonly disks: Disks = new Disks(this)
+  readonly locks: Locks
   readonly #options: MembersOptions
   readonly #inMemory = new Set<PeerId>()
   readonly #lowOnDisk = new Set<PeerId>()
@@ -72,6 +77,7 @@ export class Members {
   constructor(options: MembersOptions) {
     this.#options = options
     this.entries = options.entries
+    this.locks = new Locks(options.lock, () => this.onChange())
     this.#offPresence = options.presence.onChange((peer) => this.#onCard(peer))
   }
 
@@ -87,8 +93,25 @@ export class Members {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#offPresence()
+    this.locks.close()
     this.#ticking?.cancel()
     await this.#describe(true)
+  }
+
+  /** False until a member has admitted this peer, or until this peer has founded a cluster. */
+  get isAdmitted(): boolean {
+    return this.#options.presence.self().joining === undefined
+  }
+
+  onAdmitted(): void {
+    if (this.#isClosed) return
+    this.#options.presence.setJoining(undefined)
+    this.#options.clock.tasks.run('record the admission', this.#describe(false))
+    this.onChange()
+  }
+
+  onChange(): void {
+    if (!this.#isClosed) this.#options.onChange()
   }
 
   get me(): PeerId {
@@ -137,6 +160,42 @@ export class Members {
   get expectedDisks(): number {
     const { count, expected, hasRemovals } = this.entries
     return count === 0 || hasRemovals ? count : Math.max(count, expected, this.#options.expectPeers)
+  }
+
+  /** The members with a disk, if the cluster has and expects exactly two. */
+  get pair(): readonly PeerId[] | undefined {
+    const { entries, disks, me } = this
+    return this.expectedDisks === 2 && disks.others + Number(entries.has(me)) === 2 ? entries.pair : undefined
+  }
+
+  /** The member of a pair that has the right to go on alone. See `pair.ts`. */
+  get aloneMember(): PeerId | undefined {
+    return this.pair?.find((peer) => this.cardOf(peer)?.isAlone)
+  }
+
+  /** How many members in memory are not lost. The count may stop at two. */
+  get inMemoryCount(): number {
+    let count = Number(this.cardOf(this.me)?.role === 'peer')
+    for (const peer of this.#inMemory) if (!this.isLost(peer, false) && ++count >= 2) return count
+    return count + this.missing().length
+  }
+
+  /** Yields the other running members whose copies count, unless the last attempt to connect to them failed. */
+  *reachable(): Generator<PeerId> {
+    for (const peer of this.disks.exist ? this.disks.reachable() : this.#inMemory)
+      if (!this.isGone(peer) && !this.isUnreachable(peer)) yield peer
+  }
+
+  /** Returns the members whose copies would count, and which are neither reachable nor gone. */
+  missing(): PeerId[] {
+    if (!this.disks.exist)
+      return [...this.#absences].flatMap(([peer, { isMissed }]) => (isMissed && !this.isGone(peer) ? peer : []))
+    const isAway = (peer: PeerId) => this.cardOf(peer) === undefined || this.isUnreachable(peer)
+    return this.entries.peers().filter((peer) => peer !== this.me && isAway(peer) && !this.isGone(peer))
+  }
+
+  get areAllHere(): boolean {
+    return this.isAdmitted && this.missing().length === 0
   }
 
   isLowOnDisk(peer: PeerId): boolean {
@@ -189,13 +248,21 @@ export class Members {
   }
 
   /**
-   * Whether the peer's state, including its votes and promises, is permanently gone. That is the case if the peer was
-   * removed, or if it had no disk and has left or been absent for too long.
+   * Whether the peer's votes and promises no longer count. That is the case if the peer was removed, or if its partner
+   * goes on alone. A peer without a disk is also lost once it is known to be down, or has been absent for too long.
    */
   isLost(peer: PeerId, hasDisk: boolean): boolean {
     if (this.entries.removalOf(peer) === 'done') return true
-    if (hasDisk || this.cardOf(peer) !== undefined) return false
+    if (hasDisk) return (this.aloneMember ?? peer) !== peer && this.entries.has(peer)
+    if (this.locks.stateOf(peer) === 'free') return true
+    if (this.cardOf(peer) !== undefined) return false
     return this.#options.presence.hasLeft(peer) || this.absentMs(peer) > limits.memberAbsentMs
+  }
+
+  /** Like `isLost`, for a peer whose storage only the registry tells. */
+  isGone(peer: PeerId): boolean {
+    const hasDisk = (this.entries.recordOf(peer) ?? this.entries.guestRecordOf(peer)) !== undefined
+    return this.isLost(peer, hasDisk || this.cardOf(peer)?.storage === 'disk')
   }
 
   isUnreachable(peer: PeerId): boolean {
@@ -235,19 +302,7 @@ export class Members {
   }
 
   get isJoining(): boolean {
-    return this.#options.joins().targets.length > 0
-  }
-
-  /**
-   * Returns the targets in `join` while this peer knows no other member, and none of them has answered. Such a peer
-   * must not found a cluster. A peer that finds itself among its targets is one of the cluster's first peers.
-   */
-  unanswered(): readonly string[] {
-    const { me, joins } = this.#options
-    const { targets, isAnswered } = joins()
-    if (targets.length === 0 || isAnswered || this.entries.hasRemovals) return []
-    const known = [...this.cards().map(({ peer }) => peer), ...this.entries.peers(), ...this.#absences.keys()]
-    return known.some((peer) => peer !== me) ? [] : targets
+    return this.#options.hasJoin
   }
 
   /** Resolves when this peer has tried to reach every peer that it knows of, or when `signal` aborts. */
@@ -265,7 +320,7 @@ export class Members {
     // in memory and saves it later.
     const write = (record: MemberRecord, as?: 'guest') =>
       this.entries.describe(peer, record, as).catch(expecting(...operatingErrors))
-    const record = { name, zone, isStopped }
+    const record: MemberRecord = { name, zone, isStopped, ...(!this.isAdmitted && { isJoining: true }) }
     if (role === 'peer') return write({ ...record, ...(expectPeers > 1 && { expects: expectPeers }) })
     await write(record, 'guest')
     if (this.isResigning) await write({ ...record, isStopped: true, resignation })
@@ -277,11 +332,14 @@ export class Members {
     else this.#lowOnDisk.delete(peer)
     const card = this.cardOf(peer)
     if (card === undefined) {
+      if (!this.entries.has(peer)) this.locks.onAbsent(peer)
       if (this.#inMemory.delete(peer)) this.#beginAbsence(peer, true)
       return
     }
     this.#absences.delete(peer)
-    if (card.role === 'peer' && card.storage === 'memory') this.#inMemory.add(peer)
+    if (card.role !== 'peer' || card.storage !== 'memory') return
+    this.#inMemory.add(peer)
+    if (!this.disks.exist && this.locks.size < limits.locksWatchedMax) this.locks.watch(card)
   }
 
   #beginAbsence(peer: PeerId, isMissed: boolean): Absence {
@@ -294,6 +352,7 @@ export class Members {
   #tick(): void {
     const counting = [...this.#absences.values()].filter(({ ms }) => ms <= limits.memberAbsentMs)
     for (const absence of counting) absence.ms += tickMs
+    if (counting.some(({ ms }) => ms > limits.memberAbsentMs)) this.onChange()
     if (counting.length > 0) return
     this.#ticking?.cancel()
     this.#ticking = undefined

@@ -33,6 +33,12 @@ export interface Arbiters {
   convene(): void
 }
 
+/** `count` of these peers must answer. */
+export interface Witnesses {
+  readonly peers: readonly PeerId[]
+  readonly count: number
+}
+
 export interface BarrierOptions {
   me: PeerId
   /** A monotonic clock. */
@@ -41,6 +47,12 @@ export interface BarrierOptions {
   arbiters(): Arbiters
   /** Resolves when all entries that this peer has now are on its disk. */
   saved(): Promise<void>
+  /** False while this peer is the whole majority. */
+  isStrict(): boolean
+  /** Returns the members that must answer too, if the arbiters may be fewer than a confirmation needs (rule 5). */
+  witnesses(): Witnesses | undefined
+  /** Says what to do about the silent peers. */
+  advice(silent: readonly PeerId[]): string
   /** Connects to the peer if necessary, and keeps the connection. */
   linkTo(peer: PeerId): Link | undefined
   /** Called when a round that began at this time has passed. */
@@ -146,7 +158,7 @@ export class Barrier {
     const all = arbiters().council.arbiters
     const isUsable = (peer: PeerId) => all.includes(peer) && (peer === me || this.#matchedLinkTo(peer) !== undefined)
     const asksFew = !asksAll && 2 * this.#quickest.filter(isUsable).length > all.length
-    const peers = new Set(asksFew ? this.#quickest : all)
+    const peers = new Set([...(asksFew ? this.#quickest : all), ...(this.#options.witnesses()?.peers ?? [])])
     for (const { peer } of this.#waits.values()) if (peer !== undefined) peers.add(peer)
     for (const peer of peers) {
       if (peer === me) this.#answer(purpose, (...answer) => this.#onAnswer(this.#own, round, ...answer))
@@ -228,7 +240,7 @@ export class Barrier {
     const { length } = this.#options.arbiters().council.arbiters
     for (const purpose of ['write', 'read'] as const) {
       const majority = this.#ranked(purpose).slice(0, Math.floor(length / 2) + 1)
-      const round = majority.at(-1)?.round ?? 0
+      const round = Math.min(majority.at(-1)?.round ?? 0, this.#witnessedRound(purpose))
       if (round <= this.#passed[purpose]) continue
       this.#passed[purpose] = round
       if (purpose === 'read') this.#quickest = majority.map(({ peer }) => peer)
@@ -240,6 +252,13 @@ export class Barrier {
       this.#waits.delete(key)
       resolve()
     }
+  }
+
+  #witnessedRound(purpose: Purpose): number {
+    const witnesses = this.#options.witnesses()
+    if (witnesses === undefined) return Number.POSITIVE_INFINITY
+    const rounds = witnesses.peers.map((peer) => this.#answersOf(peer)?.any[purpose] ?? 0)
+    return rounds.sort((a, b) => b - a)[witnesses.count - 1] ?? 0
   }
 
   /** Returns the arbiters with the latest round that each has answered for this council, latest first (rule 2). */
@@ -256,9 +275,14 @@ export class Barrier {
   }
 
   #tick(): void {
-    const { exchange, arbiters, linkTo, me } = this.#options
+    const { exchange, arbiters, linkTo, me, isStrict, witnesses } = this.#options
     const late = new Set<PeerId>()
     for (const [key, wait] of this.#waits) {
+      if (wait.peer === undefined && !isStrict()) {
+        this.#waits.delete(key)
+        wait.resolve()
+        continue
+      }
       // A wait that has only just begun needs no second round.
       if (++wait.ticks === 1) continue
       if (wait.ticks * limits.barrierRetryMs > limits.barrierTimeoutMs) {
@@ -266,7 +290,8 @@ export class Barrier {
         wait.reject(this.#noMajority(wait))
       }
       this.ticket(wait.purpose, true)
-      for (const peer of wait.peer === undefined ? arbiters().council.arbiters : [wait.peer]) late.add(peer)
+      const asked = [...arbiters().council.arbiters, ...(witnesses()?.peers ?? [])]
+      for (const peer of wait.peer === undefined ? asked : [wait.peer]) late.add(peer)
     }
     late.delete(me)
     for (const link of [...late].flatMap((peer) => linkTo(peer) ?? [])) exchange.advance(link)
@@ -277,8 +302,11 @@ export class Barrier {
   }
 
   #noMajority({ ticket, purpose }: Wait): GrapevineError<'NoMajority'> {
-    const missing = this.#ranked(purpose).flatMap(({ peer, round }) => (round < ticket ? [peer] : []))
-    const sentence = `this peer cannot reach a majority of the cluster, so its queues, bindings and users may be outdated: use another peer, or start or remove the missing peers${missing.length > 0 ? ` (${missing.join(', ')})` : ''}`
+    const { me, witnesses, advice } = this.#options
+    const asked = new Set([...this.#ranked(purpose).map(({ peer }) => peer), ...(witnesses()?.peers ?? [])])
+    const missing = [...asked].filter((peer) => peer !== me && (this.#answersOf(peer)?.any[purpose] ?? 0) < ticket)
+    const sentence =
+      `this peer cannot reach a majority of the cluster, so its queues, bindings and users may be outdated. ${advice(missing)}`.trim()
     return new GrapevineError('NoMajority', sentence, { log: '', partition: 0, missing })
   }
 }

@@ -36,8 +36,6 @@ export interface ExchangeOptions {
   clock: Clock
   random: Random
   links(): readonly Link[]
-  /** Returns the peers that can already report copies, each with an object that stands for its connection. */
-  reporters?(): Iterable<readonly [PeerId, connection: object]>
   isLarge?(): boolean
   /** Called when this peer has the entries of a friend for the first time since its start. */
   onFirstLevel?(): void
@@ -79,8 +77,6 @@ export class RegistryExchange {
   isBlank = false
   readonly #options: ExchangeOptions
   readonly #friends = new WeakMap<Link, Friend>()
-  /** When a confirmation first found each connection without a link. */
-  readonly #unlinkedSince = new WeakMap<object, number>()
   readonly #timer: Timer
   readonly #forwarding: Forwarding
   readonly #waiters = new Set<{ isDone(): boolean; resolve(): void }>()
@@ -135,49 +131,6 @@ export class RegistryExchange {
   /** Compares the registries again, unless the link has matched. */
   advance(link: Link): void {
     if (!this.matchOf(link).isComplete) this.#ask(link)
-  }
-
-  /**
-   * Resolves when the links to these friends have matched, or make no progress. A friend can report a copy, and be cut
-   * off before it has sent its entries. With `needsFriend`, this then waits for any of them to be heard again.
-   */
-  async matched(isWanted: (peer: PeerId) => boolean, needsFriend = false): Promise<void> {
-    const { links, clock } = this.#options
-    const endsAt = clock.now() + limits.registryFirstSyncMs
-    if ((await this.#awaitMatches(isWanted)) || !needsFriend) return
-    while (!this.#isClosed && clock.now() < endsAt) {
-      const hasAnswered = this.#ping()
-      const isHeard = () => links().some((link) => isWanted(link.peer) && hasAnswered(link))
-      await this.#until(isHeard)
-      if (isHeard()) return void (await this.#awaitMatches(isWanted))
-    }
-  }
-
-  /** Resolves with false if it has given up on a friend. */
-  async #awaitMatches(isAwaited: (peer: PeerId) => boolean): Promise<boolean> {
-    const { links, clock } = this.#options
-    const isUnderway = (link: Link) => link.open && this.matchOf(link).isUnderway(clock.now()) && isAwaited(link.peer)
-    const unlinked = this.#unlinked(isAwaited)
-    const isLinked = () => this.#unlinked((peer) => unlinked.includes(peer)).length === 0
-    while (unlinked.length > 0 && !this.#isClosed && !isLinked()) await this.#until(isLinked, limits.barrierRetryMs)
-    const awaited = links().filter(isUnderway)
-    while (!this.#isClosed && awaited.some(isUnderway)) {
-      await this.#until(() => !awaited.some(isUnderway), limits.barrierRetryMs)
-      for (const link of awaited.filter(isUnderway)) this.advance(link)
-    }
-    const isMatched = (link: Link) => this.matchOf(link).isComplete || !isAwaited(link.peer)
-    return awaited.every(isMatched) && unlinked.every((peer) => links().some((link) => link.peer === peer))
-  }
-
-  /** The links of a new connection open one by one. Returns the peers whose link is still expected. */
-  #unlinked(isAwaited: (peer: PeerId) => boolean): PeerId[] {
-    const { links, reporters, clock } = this.#options
-    const linked = new Set(links().flatMap(({ peer, open }) => (open ? peer : [])))
-    const now = clock.now()
-    return [...(reporters?.() ?? [])].flatMap(([peer, connection]) => {
-      if (linked.has(peer) || !isAwaited(peer)) return []
-      return now - getOrAdd(this.#unlinkedSince, connection, () => now) < limits.registryMatchMs ? peer : []
-    })
   }
 
   /**
@@ -285,12 +238,11 @@ export class RegistryExchange {
     const message = new MessageReader(bytes)
     const friend = this.#friendAt(link)
     const { match } = friend
-    const now = this.#options.clock.now()
-    match.onFriendSkips(message.int(9), now)
+    match.onFriendSkips(message.int(9))
     this.checks?.onMessage(link, message)
     if (message.has(10) || message.has(12)) return
     const wasMatched = match.isComplete
-    if (message.has(1)) match.onPrint(now)
+    if (message.has(1)) match.onPrint()
     if (message.has(3) && !wasMatched)
       match.onBuckets(differingBuckets(this.#options.registry.prints, message.bytes(3, bucketCount * printBytes)))
     if (message.has(7) || message.has(8)) await earlier
@@ -320,7 +272,6 @@ export class RegistryExchange {
 
   async #onEntries(link: Link, entries: readonly Uint8Array[], areEnded: boolean): Promise<void> {
     const { news, merges, fault } = await this.#options.registry.accept(entries, areEnded ? 'ended' : 'live')
-    if (news.length > 0) this.matchOf(link).onProgress(this.#options.clock.now())
     for (const entry of merges) this.#spread([entry])
     this.#onSent(news)
     if (this.#options.isLarge?.() && !this.#isClosed) this.#forwarding.add(news, link)
@@ -381,7 +332,7 @@ export class RegistryExchange {
 
   #friendAt(link: Link): Friend {
     return getOrAdd(this.#friends, link, () => {
-      const match = new Match(this.#options.clock.now())
+      const match = new Match()
       return { difference: new Difference(), match, pong: 0, handled: undefined }
     })
   }
@@ -420,7 +371,7 @@ export class RegistryExchange {
     if (entries.length === 1 || link.hasRoom) return void this.#sendEntries(link, entries, false)
     const match = this.matchOf(link)
     const wasMatched = match.isComplete
-    match.onSkipped(this.#options.clock.now())
+    match.onSkipped()
     if (wasMatched) this.#tell(link)
   }
 

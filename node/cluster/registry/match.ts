@@ -4,7 +4,6 @@
  *
  * The whole registries may never be equal while entries are in transit, so each bucket counts once it has been equal.
  */
-import { limits } from '../../base/limits.ts'
 
 export class Match {
   /** How often this peer has left out entries because the link was congested. Each message carries the number. */
@@ -15,25 +14,12 @@ export class Match {
   /** The buckets that have not been equal yet. Undefined stands for all buckets. */
   #differing: ReadonlySet<number> | undefined
   #hasPrint = false
-  #beganAt: number
-  #progressAt: number
-
-  constructor(now: number) {
-    this.#beganAt = this.#progressAt = now
-  }
 
   get isComplete(): boolean {
     return this.#differing?.size === 0
   }
 
-  /** Whether a confirmation should wait for the match. A silent friend or a lasting difference must not block it. */
-  isUnderway(now: number): boolean {
-    if (this.isComplete || now - this.#beganAt > limits.registryFirstSyncMs) return false
-    return now - this.#progressAt < limits.registryMatchMs
-  }
-
-  onPrint(now: number): void {
-    if (!this.#hasPrint) this.onProgress(now)
+  onPrint(): void {
     this.#hasPrint = true
   }
 
@@ -46,24 +32,19 @@ export class Match {
     this.#differing = this.#differing?.intersection(differing) ?? differing
   }
 
-  onProgress(now: number): void {
-    this.#progressAt = now
-  }
-
-  onSkipped(now: number): void {
+  onSkipped(): void {
     this.skips++
-    this.#break(now)
+    this.#break()
   }
 
-  onFriendSkips(skips: number, now: number): void {
+  onFriendSkips(skips: number): void {
     if (skips <= this.#friendSkips) return
     this.#friendSkips = skips
     this.#hasPrint = false
-    this.#break(now)
+    this.#break()
   }
 
-  #break(now: number): void {
-    if (this.isComplete) this.#beganAt = this.#progressAt = now
+  #break(): void {
     this.#differing = undefined
     this.breaks++
   }

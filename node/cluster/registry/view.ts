@@ -2,13 +2,11 @@
  * Decides whether this peer may act on its copy of the registry, and when a change counts as confirmed. See
  * docs/internals/views.md, "A current view".
  *
- * The view is *strict* in a cluster with `production`: it then needs a majority of the council (`barrier.ts`). In
- * other clusters it needs only the peers that a confirmation waits for anyway, and no method rejects.
+ * The view is *strict* unless this peer is the whole majority. It then needs a majority of the council (`barrier.ts`).
  */
-import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
-import { awaitedElsewhere, diskErrors, operatingErrors } from '../../base/tasks.ts'
+import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { Barrier, type BarrierOptions, type Purpose } from './barrier.ts'
 import type { Entry } from './entry.ts'
@@ -16,13 +14,6 @@ import type { Registry } from './registry.ts'
 
 export interface ViewOptions extends Omit<BarrierOptions, 'saved' | 'onPassed'> {
   registry: Registry
-  isStrict(): boolean
-  /** Whether another peer may have changed the registry. */
-  hasOthers(): boolean
-  /** Whether the peer's copies count for a confirmation. */
-  isReplica(peer: PeerId): boolean
-  /** Whether a peer that reaches no replica confirms nothing. */
-  isNeverAlone(): boolean
   /** How long a view stays fresh. It is longer than `limits.viewFreshMs` if the council is far away. */
   freshMs(): number
   /** Resolves when this peer has met another peer, or has stopped looking for one. */
@@ -45,7 +36,6 @@ export class View {
   #freshUntil = Number.NEGATIVE_INFINITY
   #usedAt = Number.NEGATIVE_INFINITY
   #renewing: Timer | undefined
-  #settling: Promise<void> | undefined
   #refreshing: Promise<void> | undefined
   #refreshedAt = Number.NEGATIVE_INFINITY
   #isAwaited = false
@@ -57,21 +47,13 @@ export class View {
     this.#clock = options.clock
     const onPassed = (beganAt: number) => {
       this.#freshUntil = Math.max(this.#freshUntil, beganAt + options.freshMs())
-      this.#isLost = false
-      if (!this.#isAwaited) return
-      this.#isAwaited = false
-      for (const watcher of this.#watchers) watcher('fresh')
+      this.#onFresh()
     }
     this.#barrier = new Barrier({ ...options, saved: () => options.registry.saved(), onPassed })
   }
 
   get isStrict(): boolean {
     return this.#options.isStrict()
-  }
-
-  /** Whether a confirmation has to wait for `check`. */
-  get isShared(): boolean {
-    return this.#options.hasOthers()
   }
 
   /** Whether a barrier has passed within the last second. Asking keeps the view fresh for a while. */
@@ -99,6 +81,7 @@ export class View {
   hasPassed(ticket: number): boolean {
     const hasPassed = !this.isStrict || this.#barrier.hasPassed(ticket)
     this.#isAwaited ||= !hasPassed
+    if (!hasPassed) this.keepFresh()
     return hasPassed
   }
 
@@ -141,7 +124,7 @@ export class View {
 
   /** Call this when the message is stored. Afterwards, route it again if `changes` has increased. */
   check(ticket: number): Promise<void> {
-    return ticket > 0 ? this.#barrier.passed(ticket, 'read') : this.#settle()
+    return this.isStrict ? this.#barrier.passed(ticket || this.ticket(), 'read') : Promise.resolve()
   }
 
   /**
@@ -153,7 +136,7 @@ export class View {
     if (waiting !== undefined) await waiting
     const [{ changes }, ticket] = [this, this.ticket()]
     await send()
-    if (this.isShared) await this.check(ticket)
+    await this.check(ticket)
     if (changes !== this.changes) await send()
   }
 
@@ -185,8 +168,8 @@ export class View {
   }
 
   /** Passes the entries from a sealed arbiter (`read`), or to an arbiter of the next council (`write`). */
-  inherit(peer: PeerId, purpose: Purpose): Promise<void> | undefined {
-    return this.isStrict ? this.#barrier.passed(this.#barrier.ticket(purpose), purpose, peer) : undefined
+  inherit(peer: PeerId, purpose: Purpose): Promise<void> {
+    return this.#barrier.passed(this.#barrier.ticket(purpose), purpose, peer)
   }
 
   onCouncil(): void {
@@ -212,14 +195,14 @@ export class View {
   #renew(): void {
     const now = this.#clock.now()
     if ((now - this.#usedAt > limits.viewUsedMs && !this.#isAwaited && !this.#isLost) || !this.isStrict) {
-      this.#isLost = false
+      this.#onFresh()
       this.#renewing?.cancel()
       this.#renewing = undefined
       return
     }
     // The barriers of a busy peer's messages keep its view fresh.
     if (this.#freshUntil - now > this.#options.freshMs() - limits.viewFreshMs / 4) return
-    this.#barrier.passed(this.#barrier.ticket('read', true), 'read').catch((error) => {
+    this.#barrier.passed(this.#barrier.ticket('read'), 'read').catch((error) => {
       this.#clock.tasks.report('renew the view of the registry', error, operatingErrors)
       if (this.#isClosed || this.#isLost || this.#clock.now() < this.#freshUntil) return
       this.#isLost = true
@@ -227,17 +210,10 @@ export class View {
     })
   }
 
-  /**
-   * A friend sends its entries before it reports a copy, but on another stream. So this waits until everything that has
-   * arrived is read, and until new links to replicas have brought their entries.
-   */
-  #settle(): Promise<void> {
-    const { exchange, isReplica, isNeverAlone } = this.#options
-    this.#settling ??= sleep(this.#clock, 0).then(() => {
-      this.#settling = undefined
-      return exchange.matched(isReplica, isNeverAlone())
-    })
-    this.#settling.catch(awaitedElsewhere)
-    return this.#settling
+  #onFresh(): void {
+    this.#isLost = false
+    if (!this.#isAwaited) return
+    this.#isAwaited = false
+    for (const watcher of this.#watchers) watcher('fresh')
   }
 }

@@ -37,7 +37,7 @@ declare module 'fastify' {
     needs?: Need
     isRoutine?: boolean | undefined
     publishes?: boolean | undefined
-    /** Whether the request must wait for a majority, in a cluster with `production`. */
+    /** Whether the request must wait for a majority. */
     isChange?: boolean
   }
   interface FastifyRequest {

@@ -47,8 +47,6 @@ export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'e
   random: Random
   isMemory: boolean
   joining: Pick<Joining, 'refusal'>
-  /** Whether a message for this queue counts as confirmed only on two disks. */
-  needsCopy(queue: TopicName): boolean
   /** Undefined unless the queue is classic and has a quorum. */
   reachesMajority(queue: TopicName): Promise<boolean> | undefined
 }
@@ -149,17 +147,13 @@ export class Commits {
 
   /** `own` are the messages that need no reservation. Resolves with false if a leader has refused the others. */
   async #applyThroughJournal(commit: Commit, own: readonly CommitAck[]): Promise<boolean> {
-    const { writes, acks, reserved } = commit
+    const { writes, reserved } = commit
     const [id, effects, beganAt] = [this.#nextId(), this.#effects, this.#options.clock.now()]
     this.#applying.add(id.number)
     try {
       try {
-        const queues = [...writes.map(({ topic }) => topic), ...[...acks, ...reserved].map(({ queue }) => queue)]
         // Until the commit is applied, only the journal has its messages.
-        const wait = queues.some((queue) => this.#options.needsCopy(queue))
-          ? { confirm: this.#options.isMemory ? 2 : 1 }
-          : {}
-        await effects.topic(commitsTopic).publishMany(partsOf(id, commit), wait)
+        await effects.topic(commitsTopic).publishMany(partsOf(id, commit))
       } catch (error) {
         // A commit that reached our own disk and needs no leader will be finished, so its messages must not return.
         if (reserved.length === 0 && (await this.#isStored(id)))

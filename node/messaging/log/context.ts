@@ -5,7 +5,7 @@ import type { ReplicatedLogs } from './replicated-logs.ts'
 
 type Ports = 'me' | 'run' | 'clock' | 'steady' | 'random' | 'topics' | 'friends' | 'isClosed'
 type Liveness = 'authority' | 'hearsMajority' | 'isThere' | 'hasLost' | 'runOf' | 'silentMs'
-type Lookups = 'entries' | 'naming' | 'backlogs' | 'view' | 'leaderOf' | 'votersOf'
+type Lookups = 'hooks' | 'entries' | 'naming' | 'backlogs' | 'view' | 'leaderOf' | 'votersOf'
 type Access = 'blocks' | 'copies' | 'registers'
 
 export interface LogContext<R extends Replica = Replica>

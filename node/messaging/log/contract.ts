@@ -21,7 +21,12 @@ export interface ReplicatedLog<R extends Replica = Replica> {
   create(name: TopicName, options: CheckedLogOptions): Promise<LogEntry>
   delete(entry: LogEntry): Promise<void>
   /** Returns a sender whose records are stored once and in order, whichever peer leads. */
-  appender(log: string, partition: number, topic: TopicName, options?: { isQueue?: boolean }): Appender
+  appender(
+    log: string,
+    partition: number,
+    topic: TopicName,
+    options?: { isQueue?: boolean; hasBlocks?: boolean },
+  ): Appender
   /** Returns this peer's replica, if it is open. */
   partition(topic: TopicName): R | undefined
   /** Opens this peer's replica if necessary, and waits briefly for it to catch up. */

@@ -16,7 +16,7 @@ export interface LogHooks {
   /** Whether leaders must hear this peer even if it has no replica. */
   needsHeartbeats(): boolean
   /** Can replace the log's own error. */
-  noMajority(topic: TopicName, missing: PeerId[], voters: number): Error | undefined
+  noMajority(topic: TopicName, missing: PeerId[], advice: string): Error | undefined
   /** See `BacklogSources` for these two. */
   neededHere(registers: Replica['registers']): number
   neededElsewhere(entry: LogEntry, topic: TopicName): Promise<number>

@@ -41,6 +41,7 @@ import { Rebalancer } from './placement/rebalancer.ts'
 import { Shedding } from './placement/shedding.ts'
 import { Authority } from './replica/authority.ts'
 import type { Partition } from './replica/partition.ts'
+import { Positions } from './replica/positions.ts'
 import { Replicas } from './replica/replicas.ts'
 import { Backlogs } from './retention/backlogs.ts'
 import { dispatch } from './transport/dispatch.ts'
@@ -81,6 +82,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   readonly naming: Naming
   readonly reads = new Reads(this)
   readonly recovery: Recovery
+  readonly positions: Positions
   readonly calls: LeaderCalls
   readonly blocks: Blocks
   readonly backlogs: Backlogs
@@ -122,8 +124,10 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       me: options.host.id,
       open: (topic) => this.replicas.open(topic),
       wasShed: (topic) => this.replicas.wasShed(topic),
+      fetchFrom: (peer, partition) => this.positions.fetch(peer, partition),
       isBegun: async (topic) => ((await this.leaders.fetch(topic))?.term ?? 0) > 0,
     })
+    this.positions = new Positions(this, options)
     this.leaders = new Leaders(this, options.presence)
     this.calls = new LeaderCalls(this, options)
     this.blocks = new Blocks(this)
@@ -155,6 +159,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     })
     await this.replicas.resume()
     for (const entry of this.entries.all()) this.creation.openIfFounder(entry)
+    this.recovery.orphans.openAbandoned()
   }
 
   get me(): ReplicaId {
@@ -435,7 +440,9 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
 
   noMajority(topic: TopicName, log: string = this.entries.ofTopic(topic)?.name ?? topic): Error {
     const [missing, voters] = [[...this.leaders.missing(topic)], this.votersOf(topic).length]
-    return this.hooks.noMajority(topic, missing, voters) ?? noMajority(log, partitionOf(topic), missing, voters)
+    const advice = this.#options.secondDisk.advice(missing)
+    if (voters === 1) missing.push(...this.#options.members.missing().filter((peer) => !missing.includes(peer)))
+    return this.hooks.noMajority(topic, missing, advice) ?? noMajority(log, partitionOf(topic), missing, advice)
   }
 
   /** Returns the partition's leader if it is reachable. Otherwise asks other peers for the leader. */

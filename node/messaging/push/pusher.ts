@@ -105,7 +105,7 @@ export class Pusher {
     return record.nack({ delayMs: Math.max(delayMs, retryAfterMsOf(outcome.retryAfter, clock.now())) })
   }
 
-  /** With `production`, a peer that is cut off may have missed the end of the push, or of its user's permission. */
+  /** A peer that is cut off may have missed the end of the push, or of its user's permission. */
   async #mayDeliver(): Promise<boolean> {
     const { view, isForbidden, steady } = this.#parts
     const onFailed = steady.tasks.reporting('check a push', operatingErrors)

@@ -47,7 +47,7 @@ export class Publishing {
     const encoded = codec.encode(value)
     const mustHold = !heldSends.isFetching && heldSends.mustHold(options)
     // The application may reuse its buffer and its options while the message waits or is routed again.
-    const isKept = mustHold || view.isShared || topics.gate.required.size > 0 || checked.refuseWhenFull
+    const isKept = mustHold || view.isStrict || topics.gate.required.size > 0 || checked.refuseWhenFull
     if (!isKept) return this.#send({ exchange, bytes: encoded, options, checked })
     const bytes = new Uint8Array(encoded)
     const own = { ...options, headers: { ...options.headers } }
@@ -89,7 +89,7 @@ export class Publishing {
     this.#rerouting.update()?.catch(this.#options.clock.tasks.reporting('route messages again'))
     const found = this.#route(message)
     const sent = this.#sendToAll(message, found)
-    if (view.isShared && checked.sending.confirm !== 0) await this.#keepRouting(message, found, sent)
+    if (view.isStrict && checked.sending.confirm !== 0) await this.#keepRouting(message, found, sent)
     topics.traffic.of('exchange', exchange).onPublished(sent.length, checked.mandatory)
     if (sent.length > 0) return outcomeOf(exchange, sent)
     if (!checked.mandatory) return { queues: 0, copies: 0 }

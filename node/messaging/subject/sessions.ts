@@ -179,7 +179,7 @@ export class Sessions {
     this.table.barrier.requireReadable()
   }
 
-  /** A saved session is on two disks. With `production`, a claim must read two disks, or it could undo a change. */
+  /** A saved session is on two disks. A claim must read two disks, or it could undo a change. */
   #hasAskedEnough(friends: readonly PeerId[]): boolean {
     const { view, members, me } = this.parts
     if (!view.isStrict) return true

@@ -11,6 +11,7 @@ export interface Surroundings {
   hasCandidate(): boolean
   otherZones(): ZoneCopy['others']
   hasCarrierElsewhere(): boolean
+  /** Whether this peer's own copy counts. */
   readonly hasOwnDisk: boolean
   /** The number of other members with a disk, running or not. */
   otherDisks(): number
@@ -26,8 +27,8 @@ export function autoNeed(around: Surroundings): 0 | 1 {
 }
 
 /**
- * Returns how many other members must have the record on disk. `auto` and the control messages of groups want two
- * disks, and do with fewer if no more can be reached. A number keeps waiting for members that are away.
+ * Returns how many other members must have the record on disk. Control messages want two disks, and do with fewer if
+ * no more can be reached.
  */
 export function disksNeeded(around: Surroundings, wait: ConfirmOptions): number {
   const own = Number(around.hasOwnDisk)

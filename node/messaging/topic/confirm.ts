@@ -6,7 +6,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { FeedId, PeerId } from '../../base/types.ts'
 
-/** How many other peers must store the record. `auto` means two disks, or as many as can be reached. */
+/** How many other peers must store the record. `auto` means the copies that the guarantees promise. */
 export type Confirm = number | 'auto'
 
 export interface ConfirmOptions {
@@ -15,7 +15,7 @@ export interface ConfirmOptions {
   readonly among?: readonly PeerId[] | undefined
   /** If set, a copy in another zone is awaited only while a friend in another zone carries the topic. */
   readonly mayStayInZone?: true | undefined
-  /** If set, the wait needs a second disk whenever the cluster has three members. */
+  /** If set, a control message waits for the same copies as a record. */
   readonly isReplicated?: boolean | undefined
   /** If set, a queue on a log takes the record even above its length limit. */
   readonly isForced?: boolean | undefined
@@ -36,6 +36,8 @@ export interface CopyRules {
   lackOf(holders: readonly PeerId[], options: ConfirmOptions): string | undefined
   /** Returns the ticket of the barrier that a new wait needs (see `View`), or 0. */
   ticketFor?(options: ConfirmOptions): number
+  /** Says what to do about missing members, if any. */
+  advice?(): string
   /** Whether a receipt counts the peer's copy. */
   counts(peer: PeerId): boolean
 }
@@ -205,7 +207,10 @@ export class Confirmations {
     this.#end(waiting)
     const lack = holders.length < wanted ? undefined : this.#lackOf(holders, waiting)
     const found = lack ?? `${copies} of ${wanted} other peers have`
-    const message = `${found} the record on disk after ${timeoutMs} ms. It is ${this.#options.isMemory ? 'in memory' : 'stored'} here and stays on its way to other peers. Run \`grapevine status\` and \`grapevine topic list\` to see which peers store the topic`
+    const advice =
+      this.#options.copyRules?.advice?.() ||
+      'Run `grapevine status` and `grapevine topic list` to see which peers store the topic'
+    const message = `${found} the record on disk after ${timeoutMs} ms. It is ${this.#options.isMemory ? 'in memory' : 'stored'} here and stays on its way to other peers. ${advice}`
     waiting.reject(new GrapevineError('ConfirmTimeout', message, { wanted, copies, timeoutMs, feed, seq }))
   }
 

@@ -1,6 +1,6 @@
 /** Applies `confirm-policy.ts` to one topic, with this peer's current view of the cluster. */
 import type { PeerId, TopicName } from '../../base/types.ts'
-import { isRequestTopic, passingKindOf } from '../../base/wire/topic.ts'
+import { isOwn, isRequestTopic, passingKindOf } from '../../base/wire/topic.ts'
 import type { ConfirmOptions, CopyRules } from './confirm.ts'
 import { autoNeed, disksNeeded, needsOtherZone, type Surroundings } from './confirm-policy.ts'
 import type { TopicsOptions } from './topics.ts'
@@ -13,7 +13,7 @@ export interface CopyRulesOptions extends TopicsOptions {
 export class TopicCopyRules implements CopyRules, Surroundings {
   readonly #topic: TopicName
   readonly #options: CopyRulesOptions
-  /** Heartbeats, acknowledgements and requests confirm no message, so they never wait for a disk that is away. */
+  /** Heartbeats and requests confirm no message, so they never wait for a disk that is away. */
   readonly #hasMessages: boolean
   /** Requests and replies end with their peers, so they need no disk at all. */
   readonly #isDurable: boolean
@@ -29,9 +29,11 @@ export class TopicCopyRules implements CopyRules, Surroundings {
     return !this.#isDurable || this.#options.members.disks.counts(peer)
   }
 
+  /** Only queues, subjects and their like need a majority. A plain topic works on every side of a partition. */
   ticketFor({ confirm, among }: ConfirmOptions): number {
-    const { view } = this.#options
-    const needsView = this.#hasMessages && this.#isDurable && confirm !== 0 && among === undefined
+    const { view, isQueue } = this.#options
+    const isRouted = this.#hasMessages && (isOwn(this.#topic) || isQueue(this.#topic))
+    const needsView = isRouted && confirm !== 0 && among === undefined
     return needsView && !view.isFresh ? view.ticket() : 0
   }
 
@@ -40,27 +42,32 @@ export class TopicCopyRules implements CopyRules, Surroundings {
     return this.#lackOfCopies(holders, wait) ?? (isOutdated ? 'only a minority of the cluster has' : undefined)
   }
 
+  advice(): string {
+    return this.#options.secondDisk.advice()
+  }
+
   #lackOfCopies(holders: readonly PeerId[], wait: ConfirmOptions): string | undefined {
     const { members, placement, isMemory } = this.#options
     const { zoneCopy } = placement
     if (!holders.some((peer) => zoneCopy.isElsewhere(peer)) && needsOtherZone(this, wait))
       return 'no peer in another zone has'
     if (!this.#isDurable) return undefined
-    const disks = holders.filter((peer) => members.disks.has(peer))
+    const disks = holders.filter((peer) => members.disks.isEligible(peer) || members.disks.has(peer))
     const needed = disksNeeded(this, wait)
     if (disks.length >= needed)
       return isMemory && this.#hasMessages && needed > 1 && zoneCopy.couldSpread(disks)
         ? 'only one zone has'
         : undefined
     if (this.#isUninformed()) return 'this peer is still joining its cluster, and too few members have'
-    if (needed === 1 && !isMemory) return 'the confirmation needs a second disk, but no other peer has'
+    if (!members.disks.exist) return `only members count, and ${disks.length} of ${needed} have`
+    if (needed === 1 && this.hasOwnDisk) return 'the confirmation needs a second disk, but no other peer has'
     return `only members with a data directory count, and ${disks.length} of ${needed} have`
   }
 
   /** Asks more peers to carry the topic, if the wait needs them. Even `confirm: 0` must not leave a record alone. */
   seek({ confirm, among, mayStayInZone }: ConfirmOptions): void {
-    const { placement, isMemory, members } = this.#options
-    const least = isMemory && this.#isDurable && members.disks.others > 1 ? 2 : 1
+    const { placement, secondDisk, members } = this.#options
+    const least = this.#isDurable && !this.hasOwnDisk && secondDisk.isNeeded ? 2 : 1
     const isChosen = confirm !== 'auto' && confirm > 0 && among === undefined && !mayStayInZone
     const count = Math.max(least, confirm === 'auto' ? 1 : confirm)
     placement.seekCarriers(
@@ -75,7 +82,7 @@ export class TopicCopyRules implements CopyRules, Surroundings {
   }
 
   get hasOwnDisk(): boolean {
-    return !this.#options.isMemory
+    return this.#options.secondDisk.ownDisks > 0
   }
 
   otherDisks(): number {
@@ -85,24 +92,22 @@ export class TopicCopyRules implements CopyRules, Surroundings {
   reachableDisks(): number {
     const { members, friendIds } = this.#options
     let count = 0
-    for (const _ of members.disks.reachable()) if (++count === 2) return count
-    if (count === members.disks.others) return count
+    if (!members.disks.exist) return count
+    for (const _ of members.reachable()) if (++count === 2) return count
+    if (count === members.disks.others || members.aloneMember !== undefined) return count
     // A friend that was taken for dead is connected again before its next card arrives.
     return count + friendIds().filter((peer) => members.cardOf(peer) === undefined && members.disks.has(peer)).length
   }
 
   disksMin({ isReplicated }: ConfirmOptions): number {
-    const { members, secondDisk, isStrictQueue } = this.#options
-    if (isReplicated && members.expectedDisks >= 3) return 2
-    if (!this.#hasMessages) return 0
-    return this.#isUninformed() || isStrictQueue(this.#topic) ? 2 : secondDisk.disksMin
+    if (!this.#hasMessages && !isReplicated) return 0
+    return Math.max(this.#options.secondDisk.disksMin, this.#isUninformed() ? 2 : 0)
   }
 
   /** A new peer does not know yet how many disks its cluster has and requires. */
   #isUninformed(): boolean {
-    const { joining, secondDisk, exchange, isMemory, members } = this.#options
-    if (joining.state !== 'joined' && (joining.state !== 'alone' || secondDisk.isOn)) return true
-    if (!members.disks.exist && secondDisk.isOn && members.unanswered().length > 0) return true
+    const { exchange, isMemory, members } = this.#options
+    if (!members.isAdmitted) return true
     return !exchange.wasEverLevel && ((isMemory && members.disks.exist) || exchange.isFetching)
   }
 
@@ -123,7 +128,7 @@ export class TopicCopyRules implements CopyRules, Surroundings {
 
   /** Away from all disks, a record is still safer in the memory of two peers than of one. */
   #helps(peer: PeerId): boolean {
-    return this.counts(peer) || this.#options.isMemory
+    return (this.counts(peer) || this.#options.isMemory) && !this.#options.members.isGone(peer)
   }
 
   otherZones(): OtherZones {

@@ -83,8 +83,6 @@ export interface TopicsOptions
   isQueue(topic: TopicName): boolean
   /** Returns an error while the topic takes no new records, for example because disk space is short. */
   refusalOf(topic: TopicName): Error | undefined
-  /** Whether the topic stores a queue whose clients expect a second copy of each confirmed message. */
-  isStrictQueue(topic: TopicName): boolean
   /** Returns undefined unless the topic has the name of a queue that is on a log. */
   logQueueOf(topic: TopicName): TopicOfLogQueue | undefined
   logQueueNames(): TopicName[]

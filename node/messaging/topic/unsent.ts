@@ -85,7 +85,7 @@ export class Unsent {
     const { disks } = members
     if (joining.state !== 'joined' || (disks.others > 0 && keepers.countOf(topic) !== 1)) return true
     const replicas = disks.exist ? members.entries.peers() : members.known().map(({ peer }) => peer)
-    if (replicas.every((peer) => peer === me)) return members.unanswered().length > 0
+    if (replicas.every((peer) => peer === me)) return !members.isAdmitted
     return keepers.countOf(topic) !== 1 || rankByHash(topic, replicas)[0] !== me
   }
 

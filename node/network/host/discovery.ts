@@ -23,8 +23,8 @@ export interface Discovery {
   stop(): Promise<void>
   /** Returns the status of each DNS name in the `join` option. */
   joins?(): JoinStatus[]
-  /** Whether the DNS name has led to a peer, be it this peer. */
-  readonly isAnswered?: boolean
+  /** The number of addresses that the DNS name has, and whether one of them is this peer's. */
+  readonly list?: { readonly size: number; readonly hasSelf: boolean }
   /**
    * Resolves when the peers of the first lookup have been dialled. Set only if `start` does not wait for that lookup.
    */

@@ -27,6 +27,7 @@ export class DnsDiscovery implements Discovery {
   readonly #lookup: Lookup
   /** The peer that was last found at each address, and when. Includes our own address. */
   readonly #known = new Map<string, { peer: PeerId; at: number }>()
+  #size = 0
   #failure: string | undefined
   #timer: Timer | undefined
   #onFound: OnFound = () => false
@@ -51,8 +52,8 @@ export class DnsDiscovery implements Discovery {
     this.#timer = undefined
   }
 
-  get isAnswered(): boolean {
-    return this.#known.size > 0
+  get list(): { size: number; hasSelf: boolean } {
+    return { size: this.#size, hasSelf: this.#known.values().some(({ peer }) => peer === this.#host.id) }
   }
 
   joins(): JoinStatus[] {
@@ -75,6 +76,9 @@ export class DnsDiscovery implements Discovery {
     const addresses = found
       .slice(0, limits.nameAddressesMax)
       .map((ip) => `/${isIPv6(ip) ? 'ip6' : 'ip4'}/${ip}/tcp/${port}`)
+    // A machine can have an address of each IP version.
+    const ip6 = found.filter((ip) => isIPv6(ip)).length
+    this.#size = Math.max(ip6, found.length - ip6)
     for (const address of this.#known.keys()) if (!addresses.includes(address)) this.#known.delete(address)
     await Promise.all(addresses.map((address) => this.#dial(address)))
   }

@@ -6,7 +6,8 @@
  *     bool guest = 5; string version = 6; uint64 issued = 7; uint64 ttl_ms = 8; optional uint64 max_age_ms = 9;
  *     optional uint64 max_bytes = 10; optional uint64 time = 11; optional uint64 relaxed_at = 12;
  *     string name = 13; uint32 storage = 14; bool leaving = 15; uint64 run = 16;   // storage: 1 memory, 2 disk
- *     string zone = 17; optional uint64 long_ttl_ms = 18; uint64 low_since = 19; bool joining = 20; }
+ *     string zone = 17; optional uint64 long_ttl_ms = 18; uint64 low_since = 19; uint32 joining = 20;
+ *     bool alone = 21; bytes lock = 22; }                                         // joining: 1 seeking, 2 reached
  *
  * A renewal omits the topics, although its signature covers them. The receiver copies them from the previous card.
  */
@@ -44,8 +45,12 @@ export interface Card {
   storage: 'memory' | 'disk'
   /** The peer is about to stop, and is handing over its votes. */
   isLeaving?: true
-  /** The peer runs in memory, and its join addresses lead, or may yet lead, to members with disks. */
-  isJoining?: true
+  /** Set until a member has admitted the peer. With `reached`, one of its join addresses has answered. */
+  joining?: 'seeking' | 'reached'
+  /** The peer is the member of a pair that goes on without its partner. */
+  isAlone?: true
+  /** The name of the lock that this run of the peer holds on its machine. */
+  lock?: string
   /** Since this time, the peer's free space is below its watermark, so it may refuse records. */
   lowSince?: number
   /** The start time of the process in ms, by its own clock. A change shows a restart. */
@@ -62,6 +67,7 @@ const utf8 = new TextDecoder('utf-8', { fatal: true })
 const encoder = new TextEncoder()
 /** Control characters are not allowed, because the texts of a card are printed on terminals. */
 const printable = /^\P{C}*$/u
+export const lockShape: RegExp = /^[0-9a-f]{32}$/
 const addressBytesMax = 256
 const versionBytesMax = 64
 const overheadBytes = 512
@@ -180,7 +186,9 @@ function readCard(fields: MessageReader): Card {
     ...(fields.has(13) && { name: openText(fields.bytes(13), limits.peerNameBytesMax) }),
     storage: fields.int(14) === 1 ? 'memory' : 'disk',
     ...(fields.bool(15) && { isLeaving: true }),
-    ...(fields.bool(20) && { isJoining: true }),
+    ...(fields.has(20) && { joining: fields.int(20) === 1 ? 'seeking' : 'reached' }),
+    ...(fields.bool(21) && { isAlone: true }),
+    ...(fields.has(22) && { lock: Buffer.from(fields.bytes(22, 16)).toString('hex') }),
     ...(fields.has(19) && { lowSince: fields.int(19) }),
     ...(fields.has(16) && { run: fields.int(16) }),
     ...(fields.has(17) && { zone: openText(fields.bytes(17), limits.peerNameBytesMax) }),
@@ -225,7 +233,9 @@ function encodeBody(card: Card, key: Uint8Array): Uint8Array {
   if (card.zone !== undefined) out.text(17, card.zone)
   if (card.longTtlMs !== undefined) out.int(18, card.longTtlMs)
   if (card.lowSince !== undefined) out.int(19, card.lowSince)
-  if (card.isJoining) out.bool(20, true)
+  if (card.joining !== undefined) out.int(20, card.joining === 'seeking' ? 1 : 2)
+  if (card.isAlone) out.bool(21, true)
+  if (card.lock !== undefined) out.bytes(22, Buffer.from(card.lock, 'hex'))
   return out.finish()
 }
 
@@ -256,7 +266,9 @@ export function contentDiffers(a: Card, b: Card): boolean {
     a.zone === b.zone &&
     a.storage === b.storage &&
     a.isLeaving === b.isLeaving &&
-    a.isJoining === b.isJoining &&
+    a.joining === b.joining &&
+    a.isAlone === b.isAlone &&
+    a.lock === b.lock &&
     a.lowSince === b.lowSince &&
     a.run === b.run &&
     a.truncated === b.truncated &&

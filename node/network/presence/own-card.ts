@@ -6,9 +6,9 @@ import type { SigningKey } from '../../base/wire/key.ts'
 import { type Card, contentDiffers, renewCard, type SignedCard, sameList, signCard } from './card.ts'
 import { isLongLived, type Lifetime, lifetimeOf, longRenewMsOf, renewMsOf } from './lifetime.ts'
 
-export interface OwnCardOptions extends Pick<Card, 'role' | 'version' | 'name' | 'zone' | 'storage'> {
+export interface OwnCardOptions
+  extends Pick<Card, 'role' | 'version' | 'name' | 'zone' | 'storage' | 'joining' | 'lock'> {
   key: SigningKey
-  isJoining?: boolean
   clock: Clock
   random: Random
   addresses: () => string[]
@@ -56,14 +56,15 @@ export class OwnCard {
   #isClosed = false
   #role: Card['role']
   #isLeaving = false
-  #isJoining: boolean
+  #joining: Card['joining']
+  #isAlone = false
   #lowSince: number | undefined
 
   constructor(options: OwnCardOptions, mesh: Mesh) {
     this.#options = options
     this.#mesh = mesh
     this.#role = options.role
-    this.#isJoining = options.isJoining === true
+    this.#joining = options.joining
     this.#run = Math.floor(options.clock.now())
     this.#signed = this.#sign(lifetimeOf(this.#renewMs(), false))
     this.#scheduleRenewal(false)
@@ -119,9 +120,15 @@ export class OwnCard {
     this.#issue()
   }
 
-  announceJoined(): void {
-    if (!this.#isJoining) return
-    this.#isJoining = false
+  setJoining(joining: Card['joining']): void {
+    if (joining === this.#joining) return
+    this.#joining = joining
+    this.#listed = undefined
+    this.#issue()
+  }
+
+  setAlone(isAlone: boolean): void {
+    this.#isAlone = isAlone
     this.#listed = undefined
     this.#issue()
   }
@@ -213,7 +220,9 @@ export class OwnCard {
       ...(zone && { zone }),
       storage,
       ...(this.#isLeaving && { isLeaving: true as const }),
-      ...(this.#isJoining && { isJoining: true as const }),
+      ...(this.#joining && { joining: this.#joining }),
+      ...(this.#isAlone && { isAlone: true as const }),
+      ...(this.#options.lock && { lock: this.#options.lock }),
       ...(this.#lowSince !== undefined && { lowSince: this.#lowSince }),
     }
     const draft = { addresses, role: this.#role, version, ...about, ...when, ...retention }

@@ -131,8 +131,12 @@ export class Presence {
     this.#own.setLowOnDisk(isLow)
   }
 
-  announceJoined(): void {
-    this.#own.announceJoined()
+  setJoining(joining: Card['joining']): void {
+    this.#own.setJoining(joining)
+  }
+
+  setAlone(isAlone: boolean): void {
+    this.#own.setAlone(isAlone)
   }
 
   /** Announces that this peer is about to stop. A peer that leaves permanently becomes a guest. */

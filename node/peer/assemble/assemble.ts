@@ -182,9 +182,6 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   await members.join()
   // On a full disk, the setting still takes effect, and is saved later.
   if (options.neverAlone !== undefined) await modules.secondDisk.set(options.neverAlone).catch(expecting(...diskErrors))
-  // An application's option must not weaken the servers' guarantee.
-  if (options.production || (options.production === false && members.entries.has(members.me)))
-    await modules.production.set(options.production).catch(expecting(...diskErrors))
   membership.departure.look()
   // Finish any deletion of a topic that a crash interrupted.
   await placement.onDeleted()
@@ -202,6 +199,8 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   }
   for (const address of options.join) friends.join(address)
   await discover(assembly, modules)
+  onClose(modules.presence.onChange(modules.pair.look))
+  modules.pair.look()
   membership.catchUp.resume()
   const forgetting = ports.clock.after(earlyEventsMs, () => events.stream.forget())
   onClose(() => forgetting.cancel())

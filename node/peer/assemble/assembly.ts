@@ -18,7 +18,7 @@ import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Joining } from '../../cluster/members/joining.ts'
 import type { Members } from '../../cluster/members/members.ts'
-import type { Production } from '../../cluster/members/production.ts'
+import type { Pair } from '../../cluster/members/pair.ts'
 import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import type { QueueRegistry } from '../../cluster/registry/queues.ts'
@@ -94,7 +94,8 @@ export interface NetworkModules {
   entries: Registry
   exchange: RegistryExchange
   view: View
-  production: Production
+  secondDisk: SecondDisk
+  pair: Pair
   registry: TopicRegistry
   queueRegistry: QueueRegistry
   pulses: Pulses
@@ -117,7 +118,6 @@ export interface MessagingModules {
   temporary: TemporaryQueues
   queues: Queues
   heldSends: HeldSends
-  secondDisk: SecondDisk
   unmet: UnmetOptions
   requests: Requests
   logs: Logs

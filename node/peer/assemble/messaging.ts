@@ -3,7 +3,6 @@ import type { PeerId, TopicName } from '../../base/types.ts'
 import { commitsTopic, hasWildcard, isLogTopic, isOwn, parseTopic, schedulesTopic } from '../../base/wire/topic.ts'
 import { MeshSchemas } from '../../broker/schemas.ts'
 import { UnmetOptions } from '../../broker/unmet-options.ts'
-import { SecondDisk } from '../../cluster/members/second-disk.ts'
 import { Commits } from '../../messaging/commit/commits.ts'
 import { appendDeadLetter } from '../../messaging/group/delivery/dead-letter.ts'
 import { Groups } from '../../messaging/group/groups.ts'
@@ -37,12 +36,10 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   const { clock, random, meter } = ports
   const { store, host, presence, absences, entries, exchange, members, claims, friends } = network
   const isHere = (peer: PeerId) => absences.isHere(peer)
-  const { view } = network
+  const { view, secondDisk } = network
   const tell = view.write
-  const secondDisk = new SecondDisk(entries, members, tell)
   const base = {
     ...network,
-    secondDisk,
     me: host.id,
     topicRegistry: network.registry,
     clock,
@@ -103,7 +100,6 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
       return store.space.isLow || members.areLowOnDisk ? store.space.refusal(topic) : network.joining.refusal
     },
     lengthLimitOf: (topic) => queues.rules.intake.lengthLimitOf(topic),
-    isStrictQueue: (topic) => queues.engines.shouldMigrate(topic),
     logQueueOf: (topic) => logs.queues.open(topic),
     logQueueNames: () => logs.queues.names(),
     state: store.state,
@@ -147,7 +143,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     view,
     isNew: () => exchange.isNew,
     firstFetchEnded: () => topics.searched().then(() => exchange.level()),
-    firstVisit: () => (secondDisk.isOn && members.expectedDisks > 1 ? exchange.levelWithFirstFriend() : undefined),
+    firstVisit: () => (secondDisk.isNeeded ? exchange.levelWithFirstFriend() : undefined),
   })
   const policies: Policies = new Policies(entries, tell, (queue) => queues.engines.isQuorum(queue as TopicName))
   const subjectCopies: SubjectCopies = (message) => modulesOf(assembly).broker.subjectCopies(message)
@@ -257,7 +253,6 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
       const member = logs.queues.has(name) ? undefined : queues.memberOf(name)
       return member?.options.settings.quorum ? member.receipts.reachesMajority() : undefined
     },
-    needsCopy: (name) => (logs.queues.has(name) ? members.expectedDisks >= 3 : queues.engines.shouldMigrate(name)),
     openQueue: async (name) => {
       const { catalog } = queues.rules
       if (name === schedulesTopic)
@@ -268,5 +263,5 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   })
   onClose(() => commits.close())
   const modules = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...modules, heldSends, subjects, schemas, commits, secondDisk, unmet }
+  return { ...modules, heldSends, subjects, schemas, commits, unmet }
 }

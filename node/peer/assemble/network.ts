@@ -16,10 +16,10 @@ import { StateDamage, stateOptionsOf } from '../../cluster/backup/damage.ts'
 import { Claims } from '../../cluster/claim/claims.ts'
 import { Calls } from '../../cluster/members/calls.ts'
 import { MemberEntries, memberKinds } from '../../cluster/members/entries.ts'
-import { Joining } from '../../cluster/members/joining.ts'
+import { Joining, type JoinList } from '../../cluster/members/joining.ts'
 import { Members } from '../../cluster/members/members.ts'
-import { Production } from '../../cluster/members/production.ts'
-import { clusterSettingKind } from '../../cluster/members/second-disk.ts'
+import { Pair } from '../../cluster/members/pair.ts'
+import { clusterSettingKind, SecondDisk } from '../../cluster/members/second-disk.ts'
 import { RegistryExchange } from '../../cluster/registry/exchange.ts'
 import { QueueRegistry, queueKind } from '../../cluster/registry/queues.ts'
 import { Registry } from '../../cluster/registry/registry.ts'
@@ -50,12 +50,14 @@ import { HybridClock } from '../../storage/feed/hlc.ts'
 import { hasKeyChanged, identityOf } from '../../storage/store/identity.ts'
 import { openStore } from '../../storage/store/store.ts'
 import { type Assembly, modulesOf, type NetworkModules } from './assembly.ts'
-import { onRegistryEntry } from './registry-entries.ts'
+import { onMembersChanged, onRegistryEntry } from './registry-entries.ts'
 
 export async function assembleNetwork(assembly: Assembly): Promise<NetworkModules> {
   const { options, ports, events, onClose } = assembly
   const { clock, random, meter, tracer } = ports
   const later = () => modulesOf(assembly)
+  const lock = await ports.lock?.()
+  onClose(() => lock?.release())
   const store = await openStore(
     { ...ports, disk: assembly.disk },
     {
@@ -106,11 +108,13 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     memoryBytes: ports.disk.bytesMax,
     now: clock.now(),
   })
+  const hasJoin = options.join.length + options.names.length > 0
   const hybrid = new HybridClock(() => clock.now())
   const presence = new Presence({
     key,
     role: options.role,
-    isJoining: options.data === null && options.join.length + options.names.length > 0,
+    ...((hasJoin || options.expectPeers > 1) && { joining: 'seeking' }),
+    ...(lock && { lock: lock.name }),
     storage: options.data === null ? 'memory' : 'disk',
     version,
     ...(options.name !== undefined && { name: options.name }),
@@ -173,7 +177,6 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     onEntry: (entry) => {
       entries.alerts.onUsable(entry.name)
       exchange.onEntry(entry)
-      production.onChange()
       if (entry.author !== host.id && entries.isRouting(entry)) view.changes++
       onRegistryEntry(assembly, entry)
     },
@@ -195,12 +198,6 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     isLarge: () => presence.isLarge,
     onFirstLevel: () => assembly.modules?.topics.recheck(),
     links: () => friends.links(),
-    *reporters() {
-      for (const peer of assembly.modules?.sync.friends() ?? []) {
-        const connection = host.connectionOf(peer)
-        if (connection !== undefined) yield [peer, connection]
-      }
-    },
     onMisbehaved: (peer, reason) => friends.misbehaved(peer, reason),
   })
   onClose(() => exchange.close())
@@ -216,10 +213,9 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       friends.reach(peer)
       return friends.linkTo(peer)
     },
-    isStrict: () => production.isInForce,
-    hasOthers: () => members.disks.others > 0 || friends.links().length > 0,
-    isReplica: (peer) => presence.card(peer) === undefined || members.disks.isEligible(peer),
-    isNeverAlone: () => later().secondDisk.isOn,
+    isStrict: () => secondDisk.needsOthers,
+    witnesses: () => secondDisk.witnessesFor(claims.arbiters),
+    advice: (silent) => secondDisk.advice(silent),
     freshMs: () => stretchedMs(limits.viewFreshMs, limits.viewFreshTrips, roundTrips.longestMs(claims.arbiters)),
     joined: () => later().topics.joined(),
   })
@@ -244,8 +240,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   })
   const queueRegistry = new QueueRegistry(entries, registry, tell)
   const calls = new Calls({ me: host.id, clock, random, friends: () => friends })
-  const isAnswered = () => friends.isJoinAnswered || assembly.discoveries.some((each) => each.isAnswered)
-  const members = new Members({
+  const members: Members = new Members({
     me: host.id,
     presence,
     entries: new MemberEntries(entries, tell),
@@ -256,25 +251,39 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     searched: async () => {
       await Promise.all([later().topics.joined(), ...assembly.discoveries.map(({ firstLook }) => firstLook)])
     },
-    joins: () => ({
-      targets: [...options.join, ...options.names.map(({ name, port }) => `dns:${name}:${port}`)],
-      isAnswered: isAnswered(),
-    }),
+    hasJoin,
+    lock,
+    onChange: () => assembly.modules && onMembersChanged(assembly.modules),
   })
   assembly.members = members
   exchange.isBlank = damage.expectsMember || !members.entries.knowsOther(host.id)
-  const hasCouncil = () => claims.arbiters.length > 0
-  const production: Production = new Production({ registry: entries, members, hasCouncil, tell })
-  const joining = new Joining({
-    hasSecret: gate !== undefined,
+  const joining: Joining = new Joining({
+    hasSecret: gate !== undefined && !gate.isDefault,
+    expectPeers: options.expectPeers,
     clock: host.clock,
-    disks: members.disks,
+    members,
     presence,
     events,
-    isAnswered,
+    isAnswered: () => friends.isJoinAnswered,
     knowsFriends: () => friends.ids().every((peer) => presence.card(peer) !== undefined),
-    joins: () => [...friends.joins(), ...assembly.discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],
+    list: () => joinListOf(assembly, friends),
     mayReachJoin: () => friends.mayReachJoin(),
+  })
+  const secondDisk: SecondDisk = new SecondDisk({ registry: entries, members, tell, whyJoining: () => joining.cause() })
+  const pair: Pair = new Pair({
+    members,
+    calls,
+    presence,
+    state: store.state,
+    clock: host.clock,
+    run: lock?.name ?? Buffer.from(random.bytes(16)).toString('hex'),
+    isNeverAlone: () => secondDisk.isOn,
+    isLinked: (peer) => friends.linkTo(peer)?.open === true,
+    fetchAll: async (partner) => {
+      await view.inherit(partner, 'read')
+      await later().membership.catchUp.fetchAll()
+      return (await later().logs.positions.fetchAll(partner)) && sync.friends().includes(partner)
+    },
   })
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
   await gate?.open(host, (peer) => members.entries.removalOf(peer) !== undefined)
@@ -286,8 +295,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       calls,
       clock: host.clock,
       random,
-      // A peer that has forgotten all other members must not elect a council of its own.
-      expectPeers: Math.max(options.expectPeers, damage.expectsMember && !members.entries.knowsOther(host.id) ? 2 : 1),
+      awaitsMember: damage.expectsMember && !members.entries.knowsOther(host.id),
       roundTrips,
       view,
       links: () => friends.links(),
@@ -318,6 +326,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       pulses.onFriend(link.peer)
       claims.onLink(link)
       calls.onLink(link)
+      if (assembly.modules) pair.look()
     },
     onCall: (link, message) => calls.onMessage(link, message),
     isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
@@ -327,6 +336,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   onClose(() => friends.leave())
   onClose(() => members.close())
   onClose(() => calls.close())
+  onClose(() => pair.close())
   onClose(() => claims.close())
   onClose(() => view.close())
   onClose(() => {
@@ -369,7 +379,8 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     entries,
     exchange,
     view,
-    production,
+    secondDisk,
+    pair,
     registry,
     queueRegistry,
     pulses,
@@ -380,6 +391,16 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     roundTrips,
     friends,
     sync,
+  }
+}
+
+function joinListOf({ options, discoveries }: Assembly, friends: Friends): JoinList {
+  const addresses = friends.joins()
+  const lists = discoveries.flatMap(({ list }) => list ?? [])
+  return {
+    others: [...addresses, ...discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],
+    hasSelf: addresses.length < new Set(options.join).size || lists.some(({ hasSelf }) => hasSelf),
+    resolved: lists.reduce((sum, { size }) => sum + size, 0),
   }
 }
 

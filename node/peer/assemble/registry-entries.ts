@@ -1,4 +1,5 @@
 import { isOwn } from '../../base/wire/topic.ts'
+import { clusterSettingKind } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { configuredBy, type Deletion, deletionOf } from '../../cluster/registry/topics.ts'
 
@@ -11,6 +12,7 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
     members?.disks.onEntry(described)
     modules?.membership.onEntry(described)
   }
+  if (described !== undefined || entry.name.startsWith(clusterSettingKind.prefix)) members?.onChange()
   modules?.routing.onEntry(entry)
   modules?.subjects.onEntry(entry)
   modules?.temporary.onEntry(entry)
@@ -33,6 +35,12 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   // New settings can mean that a deleted topic was recreated, so pattern subscriptions must check the topic again.
   const configured = configuredBy(entry)
   if (configured !== undefined) modules?.topics.patterns.watch.onTopic(configured)
+}
+
+export function onMembersChanged({ pair, topics, logs }: Modules): void {
+  pair.look()
+  topics.recheck()
+  logs.recovery.orphans.openAbandoned()
 }
 
 /** Notes outside the registry what the peer must know even if it loses the registry. */

@@ -133,8 +133,8 @@ export class CatchUp {
       members.isJoining ||
       this.awaitsMember
     if (mayHaveMissed()) await members.triedAll()
-    while (members.unanswered().length > 0 && !this.#isClosed) await clock.tasks.sleep(lookMs)
-    if (mayHaveMissed()) await this.#withMember(() => this.#fetchAll())
+    while (!members.isAdmitted && !this.#isClosed) await clock.tasks.sleep(lookMs)
+    if (mayHaveMissed()) await this.#withMember(() => this.fetchAll())
     if (this.#isClosed) return
     this.#isDone = true
     if (this.#restoredFrom === undefined) return
@@ -142,7 +142,8 @@ export class CatchUp {
     clock.tasks.run('end a restore', state.del(restoredKey), diskErrors)
   }
 
-  async #fetchAll(): Promise<void> {
+  /** Fetches the registry, and the topics that this peer stores. */
+  async fetchAll(): Promise<void> {
     const { me, placement, level } = this.#options
     await level()
     const known = [...placement.known()]

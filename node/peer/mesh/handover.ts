@@ -134,7 +134,7 @@ export class Handover {
   #isWorthWaiting(log: TopicLog): boolean {
     const { placement, joining } = this.#options
     if (this.#reachableHeirs(log).length > 0) return this.#isMemory || passingKindOf(log.topic) === undefined
-    const mayReturn = this.#options.members.disks.exist || joining.state === 'alone' || joining.state === 'trying'
+    const mayReturn = this.#options.members.disks.exist || joining.state === 'waiting' || joining.state === 'trying'
     return this.#isMemory && mayReturn && placement.unsent.isIn(log)
   }
 

@@ -27,10 +27,6 @@ export interface Probe {
   readonly rule: Rule
   readonly through: string
   readonly at: number
-  /** Whether all other peers had the rule's entry when the message was sent. */
-  readonly wasKnown: boolean
-  /** Whether another peer had lost the entry with its damaged state when the send ended. */
-  wasLost?: boolean
   endedAt?: number
   isConfirmed: boolean
   isReceived: boolean

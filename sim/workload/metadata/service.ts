@@ -26,7 +26,6 @@ export class MetadataService {
   readonly #peer: Peer
   readonly #history: MetadataHistory
   readonly #random: Rng
-  readonly #isStrict: boolean
   readonly #clients = new Map<string, Promise<AmqpClient>>()
   #accept: ((stream: ByteStream) => void) | undefined
   #exchange: Exchange<number> | undefined
@@ -38,7 +37,6 @@ export class MetadataService {
     this.#peer = host.peer
     this.#history = stage.history.metadata
     this.#random = new Rng(`${plan.seed}/metadata/${host.name}/${stage.history.now}`)
-    this.#isStrict = plan.workload.metadata?.production === true
   }
 
   async run(): Promise<void> {
@@ -58,11 +56,8 @@ export class MetadataService {
     return this.#stage.history.now
   }
 
-  /** The guarantee begins when a new cluster has met its members. */
   async #setUp(): Promise<boolean> {
     const peer = this.#peer
-    const { strictMetadata, neverAlone } = await peer.status()
-    if (this.#isStrict ? strictMetadata !== true : neverAlone !== true) return false
     this.#exchange = await peer.exchange<number>(exchangeName, { type: 'topic' })
     await peer.queue(catchAll).bind(exchangeName, { route: `${catchAll}.*` })
     const { listener } = await openAmqp({ peer, users: { any: 'any' } })
@@ -91,12 +86,11 @@ export class MetadataService {
     }
   }
 
-  /** Without `production`, only a first binding is in force on a peer that has missed it. */
   #nextRule(): Rule {
     const settled = this.#history.rules.slice(-recentRules).filter(({ changes }) => changes.at(-1)?.confirmedAt)
-    if (this.#isStrict && settled.length > 0 && this.#random.chance(0.7)) return this.#random.pick(settled)
+    if (settled.length > 0 && this.#random.chance(0.7)) return this.#random.pick(settled)
     // A user would end the anonymous logins of other workloads.
-    const hasUsers = this.#isStrict && this.#plan.workload.kinds.length === 1
+    const hasUsers = this.#plan.workload.kinds.length === 1
     return this.#newRule(this.#random.pick(hasUsers ? kinds : kinds.slice(0, -1)))
   }
 
@@ -130,14 +124,11 @@ export class MetadataService {
     if (rule === undefined) return false
     const { probes } = this.#history
     const through = this.#random.pick(ways[rule.kind])
-    const others = this.#host.world.peers.filter((each) => each !== this.#host)
-    const isKnown = () => others.every(({ registry }) => registry.has(rule.entry ?? ''))
-    const sent = { id: probes.length, peer: this.#host.name, rule, through, at: this.#now, wasKnown: isKnown() }
+    const sent = { id: probes.length, peer: this.#host.name, rule, through, at: this.#now }
     const probe: Probe = { ...sent, isConfirmed: false, isReceived: false }
     probes.push(probe)
     probe.isConfirmed = await this.#attempt(() => this.#send(probe))
     probe.endedAt = this.#now
-    probe.wasLost = probe.wasKnown && !isKnown()
     return probe.isConfirmed
   }
 
@@ -145,8 +136,8 @@ export class MetadataService {
     const peer = this.#peer
     if (kind === 'right') return (await this.#clientOf(key)).publish('', queueName, String(id))
     if (through === 'AMQP') return (await this.#clientOf('any')).publish(exchangeName, `${catchAll}.${key}`, String(id))
-    // With `production`, a message that reaches no other queue replicates nothing, and needs a current view anyway.
-    const route = `${this.#isStrict && id % 2 === 0 ? 'none' : catchAll}.${key}`
+    // A message that reaches no other queue replicates nothing, and needs a current view anyway.
+    const route = `${id % 2 === 0 ? 'none' : catchAll}.${key}`
     const address = kind === 'subject' ? { subject: key } : { exchange: exchangeName, route }
     if (through === 'a commit') await peer.commit({ send: [{ ...address, value: id }] })
     else if (kind === 'subject') await peer.subjects().publish(key, id)

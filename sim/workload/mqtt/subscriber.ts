@@ -8,8 +8,8 @@ import { Client } from './client.ts'
 const spreadMs = 1_000
 
 /** Whether a session is current on every peer, because any two disks of the cluster include one of its copies. */
-export function keepsSessions({ workload, peers }: Plan): boolean {
-  return workload.metadata?.production === true && peers.filter(isServer).length === 3
+export function keepsSessions({ peers }: Plan): boolean {
+  return [1, 2, 3].includes(peers.filter(isServer).length)
 }
 
 export class Subscriber extends Client {

@@ -387,13 +387,7 @@ function errorOf(refusal: BlockRefusal | 'outdated'): Error {
   return refusal === 'outdated' ? new TurnRefused() : new BlockRefused(refusal)
 }
 
-export function noMajority(log: string, partition: number, missing: PeerId[], voters: number): Error {
-  // Recovery can lose committed records, so it is advised only if the remaining voters cannot elect a leader.
-  const isMajorityMissing = missing.length > 0 && 2 * missing.length >= voters
-  const unreachable = `${missing.join(', ')} cannot be reached`
-  const why = isMajorityMissing
-    ? `${unreachable}. Reads still work. If these voters are permanently lost or were restored from backups, run \`grapevine log recover\``
-    : `no leader has been elected${missing.length > 0 ? `, and ${unreachable}` : ''}. Reads still work`
-  const message = `cannot append to partition ${partition} of log ${log} without a majority of its voters: ${why}`
+export function noMajority(log: string, partition: number, missing: PeerId[], advice: string): Error {
+  const message = `cannot append to partition ${partition} of log ${log} without a majority of its replicas. Reads still work. ${advice || 'No leader has been elected: try again'}`
   return new GrapevineError('NoMajority', message, { log, partition, missing })
 }

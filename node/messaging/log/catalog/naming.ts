@@ -14,7 +14,7 @@ import type { Waits } from '../waits.ts'
 import type { LogEntries, LogEntry } from './entries.ts'
 
 export interface NamingOptions
-  extends Pick<LogsOptions, 'claims' | 'registryFetched' | 'awaited' | 'random' | 'clock'> {
+  extends Pick<LogsOptions, 'claims' | 'view' | 'registryFetched' | 'awaited' | 'random' | 'clock'> {
   readonly entries: LogEntries
   readonly waits: Waits
   me(): ReplicaId
@@ -135,6 +135,8 @@ export class Naming {
   async #decide(name: TopicName, settings: LogSettings, id: string): Promise<string | undefined> {
     const { entries, claims, me, clock } = this.#options
     if (name.includes('@')) throw new GrapevineError('NoLog', `there is no log ${name}`, { log: name })
+    // The sole arbiter of a pair could otherwise decide without the other member.
+    await this.#options.view.barrier()
     const isRecreated = (await entries.wasUsed(name)) || undefined
     const value = entries.draft({ ...settings, id, name, creator: me(), created: clock.now(), isRecreated })
     const isObsolete = (signed: string) => this.#isDeleted(signed)
@@ -165,5 +167,5 @@ function claimOf(name: TopicName): string {
 export function whyUndecided(missing: readonly string[]): string {
   if (missing.length === 0)
     return 'now, because the peers that decide names are busy with competing requests. Try again'
-  return `without a majority of the peers that decide names. No response from ${missing.join(', ')}. Start the missing peers, unless they are only overloaded. If they are permanently lost, run \`grapevine peer delete\` for each of them`
+  return `without a majority of the peers that decide names. No response from ${missing.join(', ')}. Start the missing peers, unless they are only overloaded. If they are permanently lost, run \`grapevine peer delete PEER --force\` for each of them`
 }

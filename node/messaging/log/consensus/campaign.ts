@@ -126,12 +126,12 @@ export class Campaign {
    * Performs a forced recovery. This replica becomes the leader without an election, and continues its own log as the
    * only voter. See election rule 11 in docs/internals/logs.md.
    */
-  async recover(): Promise<void> {
+  async recover(skippedEpochs: number): Promise<void> {
     const { me } = this.#options
     if (this.election.isCandidate && this.election.ballot.term % termsPerRecovery === 0) return
     this.#replica.stepDown()
     const newest = Math.max(this.election.ballot.term, this.#replica.stored().chain.newest?.term ?? 0)
-    const term = (Math.floor(newest / termsPerRecovery) + 1) * termsPerRecovery
+    const term = (Math.floor(newest / termsPerRecovery) + 1 + skippedEpochs) * termsPerRecovery
     this.election.follow(term - 1)
     this.election.startElection()
     this.isUnsure = false

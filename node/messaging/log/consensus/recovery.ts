@@ -17,6 +17,7 @@ import type { LogsOptions } from '../options.ts'
 import type { Partition } from '../replica/partition.ts'
 import type { Waits } from '../waits.ts'
 import { isMajority } from './majority.ts'
+import { Orphans } from './orphans.ts'
 import { peerOf, type ReplicaId } from './replica-id.ts'
 
 export interface RecoveryOptions extends LogsOptions {
@@ -28,6 +29,8 @@ export interface RecoveryOptions extends LogsOptions {
   /** Whether another peer reports that the partition has had a leader. */
   isBegun(topic: TopicName): Promise<boolean>
   isThere(replica: ReplicaId): boolean
+  /** Resolves with false unless the partition now holds all that the peer's replica holds. */
+  fetchFrom(peer: PeerId, partition: Partition): Promise<boolean>
 }
 
 const outcome = z.object({
@@ -39,23 +42,30 @@ const outcome = z.object({
 })
 type Outcome = z.infer<typeof outcome>
 
-const recoverCalls: Subject<{ topic: string; isDryRun: boolean }, Outcome> = {
+/** `orphan` recovers only a partition whose missing voters are gone for good. */
+const mode = z.enum(['force', 'dry-run', 'orphan'])
+type Mode = z.infer<typeof mode>
+
+const recoverCalls: Subject<{ topic: string; mode: Mode }, Outcome> = {
   name: 'recover',
-  request: z.object({ topic: z.string(), isDryRun: z.boolean() }),
+  request: z.object({ topic: z.string(), mode }),
   answer: outcome,
 }
 /** The number of partitions that are recovered concurrently. */
 const atOnce = 100
+const epochsDrawn = 1_000
 
 export class Recovery {
+  readonly orphans: Orphans
   readonly #options: RecoveryOptions
   /** The partitions that `recoverOwn` has taken on. Undefined unless this run began with damage. */
   #own: Map<TopicName, Promise<void>> | undefined
 
   constructor(options: RecoveryOptions) {
     this.#options = options
-    options.calls.serve(recoverCalls, ({ topic, isDryRun }) =>
-      this.#recoverHere(topic as TopicName, isDryRun).catch((error: Error) => ({ failure: error.message })),
+    this.orphans = new Orphans(options, (topic) => this.#ask(this.#recovererOf(topic), topic, 'orphan'))
+    options.calls.serve(recoverCalls, (request) =>
+      this.#recoverHere(request.topic as TopicName, request.mode).catch((error: Error) => ({ failure: error.message })),
     )
   }
 
@@ -64,16 +74,12 @@ export class Recovery {
    * with `NoMajority` if a recovery fails.
    */
   async recover(entry: LogEntry, isDryRun: boolean): Promise<RecoveredPartition[]> {
-    const { me, entries, calls, members, presence, clock, waits } = this.#options
+    const { entries, members, waits } = this.#options
     await members.triedAll()
-    const able = members.known().filter(({ peer, isPresent }) => isPresent && !members.departureOf(peer))
-    const withDisk = able.filter(({ hasDisk }) => hasDisk)
-    const peers = (withDisk.length > 0 ? withDisk : able).map(({ peer }) => peer)
     const recoverOne = async (topic: TopicName, partition: number): Promise<RecoveredPartition[]> => {
-      const [peer = me] = presence.ranked(topic, peers)
-      const ask = (signal: AbortSignal) => calls.call(peer, recoverCalls, { topic, isDryRun }, signal)
+      const peer = this.#recovererOf(topic)
       let isAnswered = false
-      const answer = within(clock, limits.logRecoverMs, ask).finally(() => {
+      const answer = this.#ask(peer, topic, isDryRun ? 'dry-run' : 'force').finally(() => {
         isAnswered = true
       })
       answer.catch(awaitedElsewhere)
@@ -94,6 +100,19 @@ export class Recovery {
       recovered.push(...(await Promise.all(some)).flat())
     }
     return recovered
+  }
+
+  #recovererOf(topic: TopicName): PeerId {
+    const { me, members, presence } = this.#options
+    const able = members.known().filter(({ peer, isPresent }) => isPresent && !members.departureOf(peer))
+    const withDisk = able.filter(({ hasDisk }) => hasDisk)
+    const peers = (withDisk.length > 0 ? withDisk : able).map(({ peer }) => peer)
+    return presence.ranked(topic, peers)[0] ?? me
+  }
+
+  #ask(peer: PeerId, topic: TopicName, mode: Mode): Promise<Outcome | undefined> {
+    const { calls, clock } = this.#options
+    return within(clock, limits.logRecoverMs, (signal) => calls.call(peer, recoverCalls, { topic, mode }, signal))
   }
 
   /**
@@ -162,11 +181,9 @@ export class Recovery {
 
   /** Whether every other member reads its own replica, and finds no leader and no records that we lack. */
   async #isStuckEverywhere(partition: Partition): Promise<boolean> {
-    const { me, members, calls, clock } = this.#options
-    const request = { topic: partition.topic, isDryRun: true }
+    const { me, members } = this.#options
     const isStuckOn = async (peer: PeerId) => {
-      const ask = (signal: AbortSignal) => calls.call(peer, recoverCalls, request, signal)
-      const { stuck } = (await within(clock, limits.logRecoverMs, ask)) ?? {}
+      const { stuck } = (await this.#ask(peer, partition.topic, 'dry-run')) ?? {}
       const { chain } = partition.stored
       return stuck !== undefined && stuck.end <= chain.endOf(chain.held)
     }
@@ -174,7 +191,7 @@ export class Recovery {
     return (await Promise.all(others.map(isStuckOn))).every(Boolean)
   }
 
-  async #recoverHere(topic: TopicName, isDryRun: boolean): Promise<Outcome> {
+  async #recoverHere(topic: TopicName, mode: Mode): Promise<Outcome> {
     const { open, isThere, friends, waits } = this.#options
     const partition = await open(topic)
     const late = { failure: 'other replicas did not send their records in time' }
@@ -182,19 +199,29 @@ export class Recovery {
     const missing = () => partition.electors.filter((voter) => !isThere(voter))
     const hasMajority = () => isMajority(partition.electors, isThere)
     const isWorking = () => missing().length === 0 || (partition.leader !== undefined && hasMajority())
-    for (const voter of missing()) friends.reach(peerOf(voter))
-    // Some voters may still be running. Give them time to connect and elect a leader, which would make the recovery
-    // unnecessary.
-    await waits.until(isWorking, limits.logKnownMs)
-    if (hasMajority()) await waits.until(isWorking, 2 * limits.logLeaseMs)
-    if (!(await this.#fetchAll(partition))) return late
-    if (isWorking()) return {}
+    if (mode !== 'orphan') {
+      for (const voter of missing()) friends.reach(peerOf(voter))
+      // Some voters may still be running. Give them time to connect and elect a leader, which would make the recovery
+      // unnecessary.
+      await waits.until(isWorking, limits.logKnownMs)
+      if (hasMajority()) await waits.until(isWorking, 2 * limits.logLeaseMs)
+      if (!(await this.#fetchAll(partition))) return late
+    }
+    if (mode === 'orphan' ? !(await this.orphans.mayRecover(partition)) : isWorking()) return {}
     const { chain } = partition.stored
     const stuck = { end: chain.endOf(chain.held), missing: missing().map(peerOf) }
-    if (isDryRun) return { stuck }
-    await partition.recover()
+    if (mode === 'dry-run') return { stuck }
+    await partition.recover(this.#skippedEpochs(partition))
     if (await waits.until(() => partition.isOpeningCommitted, limits.confirmTimeoutMs)) return { stuck }
     return { failure: 'the first batch of the new term could not be written to disk' }
+  }
+
+  /** Without disks, several sides of a network partition may recover the log, and each side needs its own term. */
+  #skippedEpochs({ electors }: Partition): number {
+    const { me, members, random } = this.#options
+    if (members.disks.exist) return 0
+    const place = electors.map(peerOf).sort().indexOf(me)
+    return place >= 0 ? place : electors.length + Math.floor(random.float() * epochsDrawn)
   }
 
   /** Fetches the batches of all surviving replicas. Resolves with false if they do not arrive in time. */
@@ -203,7 +230,7 @@ export class Recovery {
     const { topic } = partition
     const isLinked = (peer: PeerId) => {
       friends.reach(peer)
-      return sync.friends().includes(peer) || members.isUnreachable(peer)
+      return sync.friends().includes(peer) || members.isUnreachable(peer) || members.isGone(peer)
     }
     await waits.until(() => presence.carriersOf(topic).every(isLinked), limits.dialTimeoutMs)
     const isFetched = await sync.settled(topic, limits.logRecoverMs, 'level')

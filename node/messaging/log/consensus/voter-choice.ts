@@ -23,8 +23,6 @@ export interface VoterChoiceOptions extends Pick<LogsOptions, 'members' | 'prese
 
 interface Needs {
   readonly replicas: number
-  /** Set if the log stores a queue. */
-  readonly queue?: object | undefined
   /** The peers on which an operator has placed the partition. */
   readonly placed?: readonly PeerId[] | undefined
 }
@@ -38,11 +36,7 @@ export class VoterChoice {
   }
 
   /** Returns the voters that the partition should have, given its current `voters`. */
-  desiredVoters(
-    topic: TopicName,
-    voters: readonly ReplicaId[],
-    { replicas, queue, placed }: Needs,
-  ): readonly ReplicaId[] {
+  desiredVoters(topic: TopicName, voters: readonly ReplicaId[], { replicas, placed }: Needs): readonly ReplicaId[] {
     const { hasDisk, members, presence, me, remotes, isThere } = this.#options
     const all = [{ replica: me(), hasDisk }, ...(remotes()?.candidates() ?? [])]
     const staying = all.filter(({ replica }) => members.departureOf(peerOf(replica)) === undefined)
@@ -59,7 +53,7 @@ export class VoterChoice {
       voters,
       replicas: this.#atLeast(replicas),
       candidates,
-      awaitsStopped: queue !== undefined,
+      awaitsStopped: members.disks.exist,
       isThere,
       zoneOf: (voter) => members.zoneOf(peerOf(voter)),
       isGone: (voter) => this.#isGone(voter),
@@ -96,18 +90,15 @@ export class VoterChoice {
    * Returns the witnesses. A sole voter commits a batch only when a witness has the batch too. Returns undefined if the
    * voter may commit alone.
    */
-  witnesses({ replicas: asked, queue }: Needs): readonly ReplicaId[] | undefined {
-    const { members, me, remotes, secondDisk } = this.#options
-    const replicas = this.#atLeast(asked)
-    const inOtherZones = this.#inOtherZones(replicas)
-    const needsDisk = replicas > 1 && (secondDisk.isNeeded || (queue !== undefined && members.expectedDisks >= 3))
-    const isStopgap = members.disks.exist && !this.#mayVote(me())
-    if (!needsDisk && !isStopgap) return inOtherZones
-    const withDisk = (remotes()?.candidates() ?? []).flatMap(({ replica, hasDisk }) => (hasDisk ? replica : []))
-    return withDisk.filter((replica) => this.#mayVote(replica) && (inOtherZones?.includes(replica) ?? true))
+  witnesses({ replicas }: Needs): readonly ReplicaId[] | undefined {
+    const { remotes, secondDisk } = this.#options
+    const inOtherZones = this.#inOtherZones(this.#atLeast(replicas))
+    if (!secondDisk.needsOthers) return inOtherZones
+    const connected = (remotes()?.candidates() ?? []).map(({ replica }) => replica)
+    return connected.filter((replica) => this.#mayVote(replica) && (inOtherZones?.includes(replica) ?? true))
   }
 
-  /** A log that was created with one replica gets three while every confirmation needs a second disk. */
+  /** A log that was created with one replica gets more in a larger cluster, because no peer confirms alone. */
   #atLeast(replicas: number): number {
     return this.#options.secondDisk.isNeeded ? Math.max(replicas, 3) : replicas
   }
@@ -159,8 +150,8 @@ export class VoterChoice {
    * Returns the first voters of a new partition, which are the highest-ranked peers. In a cluster of one or two peers,
    * and in a log with one partition and one replica, the founder starts alone if it may vote.
    */
-  foundingVoters(topic: TopicName, { replicas, partitions, queue }: LogSettings & Needs): readonly ReplicaId[] {
-    const ranked = this.desiredVoters(topic, [], { replicas, queue })
+  foundingVoters(topic: TopicName, { replicas, partitions }: LogSettings & Needs): readonly ReplicaId[] {
+    const ranked = this.desiredVoters(topic, [], { replicas })
     const isSpread = this.#atLeast(replicas) === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
     if (isSpread) return ranked
     const me = this.#options.me()

@@ -119,6 +119,7 @@ export class Loader {
     const { chain } = this.stored
     this.#events.onRewind()
     await this.bases.idle()
+    await this.#options.beforeRewind?.(offset).catch(this.#events.onFailed)
     if (chain.voidedBy(chain.base) !== undefined) await this.bases.clear()
     this.stored = this.#storedFrom(await this.bases.load())
     this.rewinds.push(offset)

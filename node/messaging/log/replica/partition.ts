@@ -108,6 +108,8 @@ export interface PartitionOptions {
   copiesFetched(): Promise<void>
   /** Called on the leader for each batch with new records. Markers are not counted. */
   onSealed?(records: number, bytes: number): void
+  /** Called while the committed records from `offset` on, which a recovery has discarded, can still be read. */
+  beforeRewind?(offset: number): Promise<void>
   /** Called when records are committed or the leader changes. */
   onChange(): void
   onFailed(error: unknown): void
@@ -182,8 +184,8 @@ export class Partition implements Replica {
   }
 
   /** Performs a forced recovery: this replica becomes the leader and the only voter, without an election. */
-  recover(): Promise<void> {
-    return this.#campaign.recover()
+  recover(skippedEpochs = 0): Promise<void> {
+    return this.#campaign.recover(skippedEpochs)
   }
 
   /** A number that increases with each forced recovery of the partition. */

@@ -9,6 +9,7 @@ import { paceOf } from '../../../cluster/registry/log-cleaning.ts'
 import type { Need } from '../../../storage/store/space.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
+import { appendAgain, recordsFrom, type Salvaged } from '../access/salvage.ts'
 import { founderOf, isInternal, type LogEntry, partitionOf } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import {
@@ -184,6 +185,7 @@ export class Replicas {
     )
     for (const partition of this.pacing.due([...this.partitions.values()], cluster.join())) {
       partition.tick()
+      this.#logs.recovery.orphans.look(partition)
       if (!partition.isVoter) continue
       // While the voters change, an election also needs the new voters, which may not be friends of this peer.
       for (const voter of partition.electors) {
@@ -266,6 +268,7 @@ export class Replicas {
       fetch: () => this.#fetch(topic),
       copiesFetched: () => this.#copiesFetched(log),
       onChange: () => this.#logs.changed(topic),
+      beforeRewind: (offset) => this.#salvage(entry, topic, offset),
       onFailed: (error) => onStorageError(topic, error),
     })
     await partition.open()
@@ -281,6 +284,26 @@ export class Replicas {
     this.#logs.beginTicking()
     this.#logs.changed(topic)
     return partition
+  }
+
+  /**
+   * Without disks, both sides of a long network partition go on. The last leader of the side that loses appends that
+   * side's records again. The state in an internal log is valid only within its own history.
+   */
+  async #salvage(entry: LogEntry, topic: TopicName, from: number): Promise<void> {
+    const { members, clock } = this.#options
+    const partition = this.partitions.get(topic)
+    if (members.disks.exist || isInternal(entry) || partition === undefined) return
+    const { chain } = partition.stored
+    const leader = chain.opening(chain.committed.term)?.leader ?? this.#logs.me
+    if (leader !== this.#logs.me && this.#logs.isThere(leader)) return
+    const finished = entry.queue && this.#logs.hooks.finishedIn(partition)
+    const parts: Salvaged[] = []
+    for await (const part of recordsFrom(partition, from, finished)) parts.push(part)
+    const append = async (): Promise<void> => {
+      for (const part of parts) await appendAgain(this.#logs, topic, part)
+    }
+    clock.tasks.run('append the records of a merged history', append(), operatingErrors)
   }
 
   /** Says how much the partition depends on these batches being stored on this peer. */
@@ -315,9 +338,9 @@ export class Replicas {
   }
 
   desiredVoters(topic: TopicName, voters: readonly ReplicaId[]): readonly ReplicaId[] {
-    const [replicas, queue] = [this.#logs.copies.wanted(topic), this.#logs.entries.ofTopic(topic)?.queue]
+    const replicas = this.#logs.copies.wanted(topic)
     const placed = this.#logs.placements.peersOf(topic)
-    return this.#voterChoice.desiredVoters(topic, voters, { replicas, queue, placed })
+    return this.#voterChoice.desiredVoters(topic, voters, { replicas, placed })
   }
 
   /** Fetches missing batches from friends. Resolves when that is done, or after a short timeout. */

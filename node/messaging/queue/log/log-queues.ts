@@ -15,7 +15,7 @@ import type { GroupEvent, PeerId, TopicName } from '../../../base/types.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { TopicRegistry } from '../../../cluster/registry/topics.ts'
 import type { LogEntry } from '../../log/catalog/entries.ts'
-import { peerOf, type ReplicaId } from '../../log/consensus/replica-id.ts'
+import type { ReplicaId } from '../../log/consensus/replica-id.ts'
 import type { Append, LeaderCall, OnOutcomes, Replica } from '../../log/contract.ts'
 import { sharingErrors } from '../../log-progress/refusal.ts'
 import type { LogEngine, QueueHost } from '../backend.ts'
@@ -23,6 +23,7 @@ import * as calls from './calls.ts'
 import { type QueueLog, QueueLogs } from './catalog.ts'
 import { LogQueue } from './client/queue.ts'
 import { type LeaderContext, QueueLeader } from './leader/leader.ts'
+import { Merges } from './merges.ts'
 
 export class LogQueues implements LogEngine {
   readonly catalog: QueueLogs
@@ -31,12 +32,14 @@ export class LogQueues implements LogEngine {
   readonly #open = new Map<TopicName, LogQueue>()
   /** Keyed by partition. */
   readonly #leaders = new Map<TopicName, QueueLeader>()
+  readonly #merges: Merges
   #announcedAt = 0
 
   constructor(logs: LeaderContext, queueHost: QueueHost, topicRegistry: TopicRegistry) {
     this.#logs = logs
     this.#host = queueHost
     this.catalog = new QueueLogs(logs, topicRegistry)
+    this.#merges = new Merges(logs, this.catalog)
     for (const entry of logs.entries.all()) this.catalog.add(entry)
     this.#serveAll()
   }
@@ -78,9 +81,10 @@ export class LogQueues implements LogEngine {
     if (known?.isCurrent) return known
     this.#end(topic)
     if (log === undefined || !partition.isLeading) return undefined
-    if (!this.catalog.isDeleted(log))
+    if (this.catalog.find(log.name) === log)
       return getOrAdd(this.#leaders, topic, () => new QueueLeader(this.#logs, this.#host, partition, log))
-    queueMicrotask(() => this.#deleteLog(log))
+    if (this.catalog.isDeleted(log)) queueMicrotask(() => this.#deleteLog(log))
+    else this.#merges.start(partition, log)
     return undefined
   }
 
@@ -89,18 +93,11 @@ export class LogQueues implements LogEngine {
     return !append.hasBlocks && this.leaderOf(partition)?.sends.append(append, onOutcomes, source) === true
   }
 
-  noMajority(topic: TopicName, missing: PeerId[], voters: number): Error | undefined {
+  noMajority(topic: TopicName, missing: PeerId[], advice: string): Error | undefined {
     const queue = this.catalog.byTopic.get(topic)
     if (queue === undefined) return undefined
-    const { name: log, creator } = queue.entry
-    // Until a log has its first batch, only its creator can lead it.
-    if (voters === 0 && !this.#logs.isThere(creator)) missing.push(peerOf(creator))
-    const why = missing.length > 0 ? `${missing.join(', ')} cannot be reached` : 'no leader has answered'
-    const isMajorityMissing = missing.length > 0 && 2 * missing.length >= voters
-    const advice = isMajorityMissing
-      ? `If they are permanently lost, run \`grapevine log recover '${log}'\``
-      : 'Try again'
-    const message = `queue ${queue.name} needs a majority of its replicas, but ${why}. ${advice}`
+    const { name: log } = queue.entry
+    const message = `queue ${queue.name} needs a majority of its replicas. ${advice || 'No leader has answered: try again'}`
     return new GrapevineError('NoMajority', message, { log, partition: 0, missing })
   }
 
@@ -125,7 +122,9 @@ export class LogQueues implements LogEngine {
     const log = entry === undefined ? this.catalog.remove(id) : this.catalog.add(entry)
     if (log === undefined) return
     this.#closeOutdated(log.name)
-    this.onChange(log.topic)
+    // An older log of the same queue takes the name.
+    for (const { topic } of this.catalog.allOf(log.name).slice(1)) this.#end(topic)
+    for (const { topic } of new Set([log, ...this.catalog.allOf(log.name)])) this.onChange(topic)
     if (this.catalog.find(log.name) !== log) return
     this.#host.onMoved(log.name)
     if (this.#host.subscribed().has(log.name)) this.#announceReader(log.name)

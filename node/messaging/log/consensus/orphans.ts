@@ -1,0 +1,71 @@
+/**
+ * Recovers the partitions whose majority will not vote again: its members were removed, are gone with their memory, or
+ * have left their partner in a pair the right to go on alone. See docs/internals/logs.md, "Recovery".
+ */
+import { limits } from '../../../base/limits.ts'
+import { operatingErrors } from '../../../base/tasks.ts'
+import type { TopicName } from '../../../base/types.ts'
+import { topicsOf } from '../catalog/entries.ts'
+import type { Partition } from '../replica/partition.ts'
+import { isMajority } from './majority.ts'
+import type { RecoveryOptions } from './recovery.ts'
+import { peerOf, type ReplicaId } from './replica-id.ts'
+
+export class Orphans {
+  readonly #options: RecoveryOptions
+  readonly #recover: (topic: TopicName) => Promise<unknown>
+  readonly #running = new Set<TopicName>()
+
+  constructor(options: RecoveryOptions, recover: (topic: TopicName) => Promise<unknown>) {
+    this.#options = options
+    this.#recover = recover
+  }
+
+  /** This replica may be empty or outdated, so every peer that may have another replica must show its position. */
+  async mayRecover(partition: Partition): Promise<boolean> {
+    const { me, members, presence, fetchFrom } = this.#options
+    if (!this.#isOrphan(partition)) return false
+    const peers = new Set([...members.entries.peers(), ...presence.carriersOf(partition.topic)])
+    const others = [...peers].filter((peer) => peer !== me && members.disks.counts(peer) && !members.isGone(peer))
+    const fetched = await Promise.all(others.map((peer) => fetchFrom(peer, partition)))
+    return fetched.every(Boolean) && this.#isOrphan(partition)
+  }
+
+  /** Any absent member could know of later voters, so all remaining members must be here. */
+  #isOrphan({ leader, electors, voters }: Partition): boolean {
+    const { members, damage, isThere } = this.#options
+    if (leader !== undefined || damage.lacksSettings) return false
+    if (isMajority(electors, isThere) && (voters.length === 0 || isMajority(voters, isThere))) return false
+    const missing = electors.filter((voter) => !isThere(voter))
+    const isGone = (voter: ReplicaId) => members.isGone(peerOf(voter))
+    // A member that was restored has a new replica id, and its earlier replica will not return either.
+    const isReplaced = (voter: ReplicaId) => peerOf(voter) === members.me
+    return missing.some(isGone) && missing.every((voter) => isGone(voter) || isReplaced(voter)) && members.areAllHere
+  }
+
+  /** Call this for each replica, every `limits.logTickMs`. */
+  look(partition: Partition): void {
+    const { topic } = partition
+    const { tasks } = this.#options.clock
+    if (this.#running.has(topic) || !this.#isOrphan(partition)) return
+    this.#running.add(topic)
+    const recovering = this.#recover(topic).then(() => tasks.sleep(limits.logTickMs))
+    tasks.run(
+      'recover a log',
+      recovering.finally(() => this.#running.delete(topic)),
+      operatingErrors,
+    )
+  }
+
+  /** Opens the partitions that no remaining member stores, so that `look` sees them. */
+  openAbandoned(): void {
+    const { members, presence, entries, clock, open } = this.#options
+    if (!members.entries.has(members.me) || !members.areAllHere) return
+    for (const entry of entries.all()) {
+      if (!members.isGone(peerOf(entry.creator))) continue
+      for (const topic of topicsOf(entry))
+        if (presence.carriersOf(topic).every((peer) => members.isGone(peer)))
+          clock.tasks.run('open a replica', open(topic), operatingErrors)
+    }
+  }
+}
