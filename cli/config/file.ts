@@ -35,8 +35,7 @@ export function readConfig(named: string | undefined): ConfigFile | undefined {
     if (error instanceof GrapevineError) throw error
     // The home directory may belong to another user, for example after `sudo -u`.
     if (named === undefined && code === 'EACCES') return undefined
-    const why = code === 'ERR_ENCODING_INVALID_ENCODED_DATA' ? 'it is not UTF-8, so save it as UTF-8' : message
-    throw configError(`${path} cannot be read: ${why}`)
+    throw configError(`${path} cannot be read: ${message}`)
   }
 }
 

@@ -2,6 +2,7 @@
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
+import { isHash } from '../../node/gateway/users.ts'
 import { GrapevineError } from '../../node/index.ts'
 import { textOf } from './text.ts'
 
@@ -9,10 +10,20 @@ const refusal = (why: string) => new GrapevineError('InvalidOption', why, { opti
 
 /** Asks twice on a terminal. Throws `InvalidOption`. */
 export async function readPassword(): Promise<string> {
-  const password = process.stdin.isTTY ? await askTwice() : textOf(await buffer(process.stdin)).replace(/\r?\n$/, '')
+  const password = process.stdin.isTTY ? await askTwice() : passwordIn(await buffer(process.stdin))
   if (password === '') throw refusal('there is no password: type it, or pipe it in, as in `< password.txt`')
   if (/[\r\n]/.test(password)) throw refusal('the password has several lines: give only one')
+  if (isHash(password.replace(/^[^:]*:(?=[${])/, '')))
+    throw refusal('this is the hash of a password: give the password itself')
   return password
+}
+
+function passwordIn(bytes: Buffer): string {
+  try {
+    return textOf(bytes).replace(/\r?\n$/, '')
+  } catch (error) {
+    throw refusal(`the password cannot be read: ${(error as Error).message}`)
+  }
 }
 
 async function askTwice(): Promise<string> {

@@ -26,7 +26,7 @@ export function addSourceOptions(command: Command): Command {
     .addOption(
       new Option(
         '--codec <name>',
-        'the format of the input. `json` requires valid JSON, and is the default for .json, .jsonl and .ndjson files. `text` requires UTF-8 or UTF-16, and is the default for other input. `bytes` sends each line byte for byte, without any check',
+        'the format of the input. `json` requires valid JSON, and is the default for .json, .jsonl and .ndjson files. `text` requires UTF-8, or UTF-16 with a byte order mark, and is the default for other input. `bytes` sends each line byte for byte, without any check',
       ).choices(['json', 'text', 'bytes']),
     )
     .option(

@@ -1,7 +1,6 @@
-/** Decodes input text. Windows programs often write a byte order mark, and some still save UTF-16. */
+/** Decodes input text, which is UTF-8, or UTF-16 with a byte order mark. */
 
 import { readFile } from 'node:fs/promises'
-import { TextDecoder } from 'node:util'
 import { encodingOf, textOf } from '../../node/base/wire/file-text.ts'
 import { GrapevineError } from '../../node/index.ts'
 import { withoutMark } from './line.ts'
@@ -10,22 +9,24 @@ import { withoutMark } from './line.ts'
 export const notUtf8 = 'it is not UTF-8 (save it as UTF-8, or send its bytes as they are with --codec bytes)'
 
 export async function* asUtf8(source: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<Buffer> {
-  let head: Buffer | undefined = Buffer.alloc(0)
-  let decoder: TextDecoder | undefined
+  let head: Buffer = Buffer.alloc(0)
+  let decode: Decode | undefined
   for await (const chunk of source) {
-    if (head === undefined) {
-      yield decoder === undefined ? chunk : decoded(decoder, chunk)
+    if (decode !== undefined) {
+      yield decode(chunk)
       continue
     }
     head = Buffer.concat([head, chunk])
-    const encoding = encodingOf(head)
-    if (encoding === undefined) continue
-    if (encoding !== 'utf-8') decoder = new TextDecoder(encoding, { fatal: true })
-    yield decoder === undefined ? withoutMark(head) : decoded(decoder, head)
-    head = undefined
+    // A byte order mark has up to four bytes. A shorter first line must not wait for the next.
+    if (head.length < 4 && !/^[^\xfe\xff]*[\r\n]/.test(head.toString('latin1'))) continue
+    decode = decoderFor(head)
+    yield withoutMark(decode(head))
   }
-  if (head !== undefined) yield withoutMark(head)
-  else if (decoder !== undefined) yield decoded(decoder)
+  if (decode === undefined) {
+    decode = decoderFor(head)
+    yield withoutMark(decode(head))
+  }
+  yield decode()
 }
 
 export { textOf }
@@ -34,10 +35,8 @@ export { textOf }
 export function readTextFile(file: string): Promise<string> {
   return readFile(file)
     .then(textOf)
-    .catch((error: NodeJS.ErrnoException) => {
-      const isEncoding = error.code === 'ERR_ENCODING_INVALID_ENCODED_DATA'
-      const reason = isEncoding ? 'it is not UTF-8, so save it as UTF-8' : error.message
-      throw new GrapevineError('InvalidOption', `${file} cannot be read: ${reason}`, { option: 'file' }, error)
+    .catch((error: Error) => {
+      throw new GrapevineError('InvalidOption', `${file} cannot be read: ${error.message}`, { option: 'file' }, error)
     })
 }
 
@@ -46,11 +45,23 @@ export function argumentOf(text: string): string {
   return text.replace(/^\ufeff|\r$/g, '')
 }
 
-function decoded(decoder: TextDecoder, chunk?: Buffer): Buffer {
+/** Converts a chunk to UTF-8. A call without a chunk ends the input. */
+type Decode = (chunk?: Buffer) => Buffer
+
+/** UTF-8 passes unchecked, because an invalid line is reported by its number. Throws `CodecFailed`. */
+function decoderFor(head: Buffer): Decode {
+  const encoding = refusing(() => encodingOf(head))
+  if (encoding === 'utf-8') return (chunk = Buffer.alloc(0)) => chunk
+  const decoder = new TextDecoder(encoding, { fatal: true })
+  const why = `it begins as ${encoding.toUpperCase()} but is not valid in that encoding, so save it as UTF-8`
+  return (chunk) => refusing(() => Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined })), why)
+}
+
+function refusing<T>(read: () => T, why?: string): T {
   try {
-    return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }))
+    return read()
   } catch (cause) {
-    const sentence = `the input begins as ${decoder.encoding.toUpperCase()} but is not valid in that encoding: save it as UTF-8, or send its bytes as they are with --codec bytes`
+    const sentence = `the input cannot be read: ${why ?? (cause as Error).message}, or send its bytes as they are with --codec bytes`
     throw new GrapevineError('CodecFailed', sentence, { codec: 'text' }, cause)
   }
 }

@@ -275,7 +275,7 @@ function addMonitoringOptions(command: Command): void {
     )
     .option(
       '--monitor <host:port>',
-      'serve /metrics, /healthz and /readyz without a token on this address, which need not be loopback',
+      'serve /metrics, /healthz and /readyz without a token on this address, which need not be loopback. To call it by a public DNS name, add `?advertise=NAME`, which Prometheus does not need',
     )
     .addOption(
       new Option(

@@ -139,7 +139,12 @@ export class DurableConsumer implements Consumer {
   #selectReadable(): void {
     const text = `readable ${this.#parts.random.float()}`
     this.#unwatchRights ??= this.#parts.users.accounts.watch(() => this.#selectReadable())
-    this.#records.select({ text, equality: undefined, matches: ({ headers }) => this.#sink.mayRead?.(headers) ?? true })
+    this.#records.select({
+      text,
+      equality: undefined,
+      passes: 0,
+      matches: ({ headers }) => this.#sink.mayRead?.(headers) ?? true,
+    })
   }
 
   /** Waits until the sink has room. Meanwhile, a large waiting record counts towards the client's memory budget. */

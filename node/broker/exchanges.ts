@@ -3,7 +3,7 @@ import type { TypedBindOptions } from '../base/message/properties.ts'
 import type { ExchangeBinding, ExchangeSettings, ExchangeType, TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import type { Binding, ExchangeFlags } from '../messaging/routing/entries.ts'
-import { type Guard, requireRoutes } from './guard.ts'
+import { type Guard, requireForwarding, requireRoutes } from './guard.ts'
 import type { BrokerParts } from './parts.ts'
 
 export type { Binding, ExchangeFlags, TypedBindOptions }
@@ -78,7 +78,7 @@ export class Exchanges {
     guard.require('configure', 'exchange', name)
     if (alternate !== undefined) {
       guard.require('read', 'exchange', name)
-      guard.require('write', 'exchange', alternate)
+      requireForwarding(this.#parts, guard, alternate)
     }
     const settings = { type, ...(alternate !== undefined && { alternate: guard.storedName('exchange', alternate) }) }
     await this.#parts.routing.declare(stored, settings, { ...flags, ...(nameOf(stored) !== name && { name }) })
@@ -111,7 +111,8 @@ export class Exchanges {
 
   /** Binds one exchange to another, or removes that binding. */
   async link(change: 'bind' | 'unbind', destination: string, source: string, options: TypedBindOptions): Promise<void> {
-    this.#guard.require('write', 'exchange', destination)
+    if (change === 'bind') requireForwarding(this.#parts, this.#guard, destination)
+    else this.#guard.require('write', 'exchange', destination)
     const [to, from] = [await this.#existing(destination), await this.source(source, options)]
     await this.#parts.routing.links[change](to, from, options)
   }

@@ -112,3 +112,17 @@ export function requireRoutes(
     if (!parameters.mayRoute(right, [user, namespace, routing.nameOf(exchange)], route))
       throw guard.denial(right, 'topic', route)
 }
+
+/**
+ * Throws `BrokerError` unless the user may pass messages on to an exchange, as dead letters, alternate exchanges and
+ * bindings of exchanges do. Without `route`, the messages keep their own keys, so the user needs all keys.
+ */
+export function requireForwarding(parts: BrokerParts, guard: Guard, exchange: string, route?: string): void {
+  const { user, namespace } = guard
+  guard.require('write', 'exchange', exchange)
+  // An exchange that does not exist yet may become a topic exchange.
+  const type = parts.routing.settings(guard.storedName('exchange', exchange))?.type ?? 'topic'
+  if (user.isUnrestricted || type !== 'topic') return
+  if (parts.parameters.excludesRoute('write', [user, namespace, exchange], route))
+    throw guard.denial('write', 'topic', route ?? '#')
+}

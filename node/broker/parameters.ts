@@ -42,6 +42,8 @@ export function isParameter(kind: ParameterKind, value: unknown): boolean {
   return shapes[kind].safeParse(value).success
 }
 
+type Routing = [user: User, namespace: string, exchange: string]
+
 export class Parameters {
   readonly #registry: Registry
   readonly #accounts: Accounts
@@ -80,18 +82,30 @@ export class Parameters {
     await this.#view.write(await this.#registry.put(name, text, after, { mayOverfill: value === undefined }))
   }
 
-  /** Whether the user may use a routing key. Without a topic permission for the exchange, every key is allowed. */
-  mayRoute(
+  /**
+   * Whether the user may use a routing key of a topic exchange. As in RabbitMQ, a user without a topic permission for the
+   * exchange may use every key, and a token without a scope for routing keys may use none.
+   */
+  mayRoute(right: 'write' | 'read', routing: Routing, route: string): boolean {
+    return this.#allows(right, routing, route) ?? routing[0].mayRoute === undefined
+  }
+
+  /** Whether the user has limits on routing keys that exclude `route`. Without `route`, any limit counts. */
+  excludesRoute(right: 'write' | 'read', routing: Routing, route: string | undefined): boolean {
+    return this.#allows(right, routing, route) === false
+  }
+
+  #allows(
     right: 'write' | 'read',
-    [user, namespace, exchange]: [user: User, namespace: string, exchange: string],
-    route: string,
-  ): boolean {
+    [user, namespace, exchange]: Routing,
+    route: string | undefined,
+  ): boolean | undefined {
     if (user.mayRoute !== undefined) return user.mayRoute(right, namespace, exchange, route)
     const routes = this.get('userRoutes', user.name, namespace, exchange)
-    if (routes === undefined) return true
-    return getOrAdd(this.#patterns[right], routes, () => routePatternOf(routes[right], user.name, namespace)).matches(
-      route,
-    )
+    if (routes === undefined) return undefined
+    if (route === undefined) return /^\^?\.\*\$?$/.test(routes[right])
+    const pattern = getOrAdd(this.#patterns[right], routes, () => routePatternOf(routes[right], user.name, namespace))
+    return pattern.matches(route)
   }
 
   #sinceOf(kind: ParameterKind, [user = '']: string[]): number | undefined {

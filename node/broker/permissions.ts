@@ -22,7 +22,8 @@ export interface User {
   readonly isUnrestricted?: boolean
   /** A token's roles and topic permissions. The cluster stores those of its own users as parameters. */
   readonly tags?: readonly string[] | undefined
-  mayRoute?(right: Right, namespace: string, exchange: string, route: string): boolean
+  /** Returns undefined if no scope names routing keys for the exchange. Without `route`, asks for all keys. */
+  mayRoute?(right: Right, namespace: string, exchange: string, route: string | undefined): boolean | undefined
   /** Set for a connection to which Kafka's ACLs apply. */
   readonly acls?: Rulings
   /** Returns the regular expression of the read permission, or undefined if the user may read everything. */

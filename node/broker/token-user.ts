@@ -26,7 +26,8 @@ interface Scope {
   readonly namespace: Pattern
   /** These two can name the namespace as a variable. */
   nameIn(namespace: string): Pattern
-  routeIn(namespace: string): Pattern
+  /** Undefined for a scope of two parts, which gives no routing keys. */
+  routeIn: ((namespace: string) => Pattern) | undefined
 }
 
 export class TokenUser implements User {
@@ -47,7 +48,7 @@ export class TokenUser implements User {
     this.#scopes = scopes.flatMap((text) => scopeOf(text, claims) ?? [])
     this.#written = JSON.stringify([
       this.tags,
-      this.#scopes.map((s) => [s.right, s.namespace, s.nameIn(''), s.routeIn('')]),
+      this.#scopes.map((s) => [s.right, s.namespace, s.nameIn(''), s.routeIn?.('')]),
     ])
   }
 
@@ -87,10 +88,14 @@ export class TokenUser implements User {
     return this.#scopes.some((scope) => covers(scope, right, namespace, name))
   }
 
-  mayRoute(right: Right, namespace: string, exchange: string, route: string): boolean {
-    return this.#scopes.some(
-      (scope) => covers(scope, right, namespace, exchange) && matches(scope.routeIn(namespace), route),
-    )
+  mayRoute(right: Right, namespace: string, exchange: string, route: string | undefined): boolean | undefined {
+    let isAllowed: boolean | undefined
+    for (const scope of this.#scopes) {
+      if (scope.routeIn === undefined || !covers(scope, right, namespace, exchange)) continue
+      const pattern = scope.routeIn(namespace)
+      isAllowed ||= route === undefined ? pattern.length > 1 && pattern.join('') === '' : matches(pattern, route)
+    }
+    return isAllowed
   }
 
   readPattern(namespace: string): string {
@@ -119,7 +124,7 @@ function matches(pattern: Pattern, text: string): boolean {
 
 /** Returns undefined unless the text is `RIGHT:NAMESPACE/NAME` or `RIGHT:NAMESPACE/NAME/ROUTE`. */
 function scopeOf(text: string, claims: Grants['claims']): Scope | undefined {
-  const [, right, namespace = '', name = '', route = '*'] =
+  const [, right, namespace = '', name = '', route] =
     /^(configure|write|read):([^/]*)\/([^/]*)(?:\/([^/]*))?$/.exec(text) ?? []
   if (right === undefined) return undefined
   // A variable is filled in after the split, so that a claim with `*` adds no wildcard.
@@ -139,7 +144,12 @@ function scopeOf(text: string, claims: Grants['claims']): Scope | undefined {
     const fixed = encoded.includes('{vhost}') ? undefined : patternOf(encoded)
     return (vhost: string) => fixed ?? patternOf(encoded, vhost)
   }
-  return { right, namespace: patternOf(namespace), nameIn: patternIn(name), routeIn: patternIn(route) }
+  return {
+    right,
+    namespace: patternOf(namespace),
+    nameIn: patternIn(name),
+    routeIn: route === undefined ? undefined : patternIn(route),
+  }
 }
 
 function decoded(text: string): string {

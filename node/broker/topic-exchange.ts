@@ -46,9 +46,9 @@ export function mayRouteSubject(
   right: 'write' | 'read',
   name: string,
 ): boolean {
-  if (user.mayRoute !== undefined) return user.mayRoute(right, namespace, name, routeOfSubject(name))
+  if (user.mayRoute?.(right, namespace, name, routeOfSubject(name)) === false) return false
   if (user.isUnrestricted || parameters.get('vhost', namespace, feedsSubjects) !== true) return true
-  return parameters.mayRoute(right, [user, namespace, topicExchange], routeOfSubject(name))
+  return !parameters.excludesRoute(right, [user, namespace, topicExchange], routeOfSubject(name))
 }
 
 /** Gives a user, for each subject, the rights that the user has for its routing key in the exchange. */

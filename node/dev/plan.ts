@@ -21,6 +21,8 @@ export function addressOf({ bind, hasRandomPorts }: Plan, peer: number, port = a
   return `${isIPv6(bind) ? `[${bind}]` : bind}:${hasRandomPorts ? 0 : port + peer * portStep}`
 }
 
+const checksHost: readonly Protocol[] = ['sqs', 'pulsar-admin', 'rabbitmq-api', 'schema-registry']
+
 export function listenersOf(plan: Plan, peer: number): (ListenerOptions & { listen: string })[] {
   const host = reachableHostOf(plan.bind)
   const isShared = !isLoopback(plan.bind)
@@ -30,6 +32,7 @@ export function listenersOf(plan: Plan, peer: number): (ListenerOptions & { list
     listen: addressOf(plan, peer, port),
     anonymous: true,
     plain: true,
+    ...(checksHost.includes(protocol) && plan.advertise && { advertise: plan.advertise.replace(/:\d+$/, '') }),
     ...(plan.dialect && { dialect: plan.dialect }),
   })
   return plan.protocols.flatMap((protocol) => {

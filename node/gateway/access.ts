@@ -12,6 +12,7 @@ import type { User } from '../broker/permissions.ts'
 import type { Broker } from './contract.ts'
 import {
   basicCredentialsIn,
+  hostRefusalOf,
   isLoopback,
   type ListenAddress,
   parseHostPort,
@@ -45,7 +46,7 @@ export interface AccessOptions extends TokenOptions {
   listen: string
   /** Tells a protocol's listeners apart. A client learns only the listeners with the same name on the other peers. */
   name?: string | undefined
-  /** For Kafka and Pulsar: the address at which clients reach this listener, as `HOST:PORT` or `HOST`. */
+  /** For Kafka, Pulsar and the protocols over HTTP: the address at which clients reach this listener, as `HOST:PORT` or `HOST`. */
   advertise?: string | undefined
   /** If true, any client may connect with any login and has all permissions, also beyond loopback. */
   anonymous?: boolean | undefined
@@ -128,9 +129,11 @@ export class Access {
     return advertisedOf(this.#parts.advertise, parseHostPort(address, 'listen').port)
   }
 
-  /** Without a login, only the headers keep web pages out. Beyond loopback, clients may use any name of the host. */
+  /** Without a login, only the headers keep web pages out. With TLS, the browser itself checks the host. */
   refusalOf(headers: RequestHeaders): Refusal | undefined {
-    return refusalOf(headers, isLoopback(this.where.host))
+    const { where, advertise, certificate } = this.#parts
+    const refusal = refusalOf(headers, isLoopback(where.host))
+    return refusal ?? (certificate === undefined ? hostRefusalOf(headers, [where.host, advertise]) : undefined)
   }
 
   /** Like `Logins.logInWithHeader`, within `loginLimit`. A signed token cannot be guessed, so it needs no limit. */

@@ -18,15 +18,33 @@ export async function passwordsOf(users: Users): Promise<{ readonly value: Passw
   return WatchedFiles.read({ paths: [users], option: 'users', isPrivate: true, parse })
 }
 
+const hashForms = [
+  // The crypt format of mosquitto, htpasswd, NATS and /etc/shadow.
+  /^!?\$(\d[a-z]?|apr1|g?y|md5|sha1|scrypt|argon2\w*|bcrypt[\w-]*|pbkdf2[\w-]*)[$,].{20}|^\$[PH]\$.{31}$/,
+  // LDAP, htpasswd -s and Spring.
+  /^\{(s?sha[\d-]*|s?md5|crypt|bcrypt|scrypt|argon2\w*|pbkdf2[\w-]*)\}./i,
+  // Mosquitto's plugins, Django, Werkzeug, PostgreSQL and Kafka.
+  /^(pbkdf2\w*|scrypt|argon2|bcrypt\w*|scram-sha-\d+)[$:=].{20}/i,
+  // Artemis, Jetty and htdigest.
+  /^ENC\(.+\)$|^(MD5|OBF|CRYPT):.{13}|^[^:]+:[\da-f]{32}$/,
+]
+
+/** Whether the text is a password's hash in a known notation. As a password, it would admit all who have seen it. */
+export function isHash(text: string): boolean {
+  return hashForms.some((form) => form.test(text))
+}
+
 /** Parses a users file. Spaces around the name and the password are ignored. */
 function entriesIn(text: string, path: string): [name: string, password: string][] {
   return text.split(/\r\n?|\n/).flatMap((line, at) => {
     if (/^\s*(#|$)/.test(line)) return []
     // Errors give only the line number, because the line may contain a password.
     const wrong = (why: string) => refusal(`${path}:${at + 1} ${why}`)
-    if (/[\0\ufffd]/.test(line)) throw wrong('is not UTF-8: save the file as UTF-8')
+    if (line.includes('\0')) throw wrong('has a zero byte: the file is damaged, or is not UTF-8')
     const [name = '', password = ''] = line.split(/:(.*)/s).map((part) => part.trim())
     if (name === '' || password === '') throw wrong('is not NAME:PASSWORD')
+    if (isHash(password))
+      throw wrong('has a hash, as the password files of mosquitto and htpasswd do: write the passwords themselves')
     if (/\s#/.test(password)) throw wrong('has a # after a space: put comments on separate lines')
     return [[name, password]]
   })

@@ -6,14 +6,14 @@ import { open } from 'node:fs/promises'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { warnOfFailure } from '../base/tasks.ts'
-import { encodingOf } from '../base/wire/file-text.ts'
+import { EncodingError, textOf } from '../base/wire/file-text.ts'
 import { shellWord } from '../base/wire/shell.ts'
 
 export interface WatchedFilesOptions<T> {
   paths: readonly string[]
   /** The name of the option that specifies the files, for error messages. */
   option: string
-  /** If true, a file is rejected when other users of the machine can read it. */
+  /** If true, a warning says when other users of the machine can read a file. */
   isPrivate?: boolean
   /** Parses the contents of the files. Throws if they are invalid. */
   parse(texts: string[]): T
@@ -121,6 +121,8 @@ async function fileOf(path: string, option: string, isPrivate: boolean): Promise
     const others = stat.uid === 0 ? 0o007 : 0o077
     if (isPrivate && process.platform !== 'win32' && (stat.mode & others) !== 0) warnOfExposure(path)
     return { text: textOf(await file.readFile()), isFile: stat.isFile() }
+  } catch (error) {
+    throw error instanceof EncodingError ? refusal(`${option}: ${path} cannot be read: ${error.message}`, error) : error
   } finally {
     await file.close()
   }
@@ -133,9 +135,4 @@ function warnOfExposure(path: string): void {
   if (!exposed.has(path))
     process.emitWarning(`others can read the passwords in ${path}: run \`chmod 600 ${shellWord(path)}\``)
   exposed.add(path)
-}
-
-/** Released versions read a file with invalid bytes, as in a comment, so such a file is not refused. */
-function textOf(bytes: Buffer): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes)
 }

@@ -8,6 +8,8 @@ export const linkLimits = {
   forwardBatchesMax: 8,
   /** The size of a forwarded batch. A larger message gets a batch of its own. */
   forwardBatchBytes: 1 * MiB,
+  /** The values in one JSON text from a site or a client. A text with more is refused before it is parsed. */
+  jsonValuesMax: 1_000_000,
   /** A flow sends fewer messages at once while their confirmations take longer than this. */
   forwardSlowMs: 2 * second,
   /** How long a destination may store nothing. The flow then returns its messages to the source, and says why. */

@@ -9,4 +9,14 @@ export const selectorLimits = {
    * to match is at most this number times the length of the property. Guess.
    */
   selectorSearchedCharsMax: 2_048,
+  /**
+   * How often one selector may read through a property, which can have 64 KiB. A LIKE pattern with text between two `%`
+   * counts once, or four times and more if that text has a `_` or is long. So does each `+`, which can join texts.
+   */
+  selectorPassesMax: 512,
+  /**
+   * The passes of all selectors of one connection, where 256 characters of a selector count as a pass too. A further
+   * consumer is refused, because one message is matched against all selectors at once.
+   */
+  connectionSelectorPassesMax: 4_096,
 } as const

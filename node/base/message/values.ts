@@ -59,6 +59,8 @@ export function numberIn(text: string): NumberValue {
   const value = Number(text)
   if (!integer.test(text) || text === '-0') return { type: 'double', value }
   if (value === (value | 0)) return { type: 'int', value }
+  // Reading thousands of digits as a BigInt takes milliseconds.
+  if (Math.abs(value) > 2 ** 63) return { type: 'double', value }
   const long = BigInt(text)
   return long === BigInt.asIntN(64, long) ? { type: 'long', value: long } : { type: 'double', value }
 }

@@ -1,28 +1,24 @@
-/** Decodes the files that people save. Windows programs often write a byte order mark, and some save UTF-16. */
+/** Decodes the files that people save: UTF-8, or UTF-16 with a byte order mark, which Windows programs write. */
 
-type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
+/** The message names the encoding, and says what to do. */
+export class EncodingError extends Error {}
 
-/** The text of a whole file, without its byte order mark. Throws if it is neither UTF-8 nor UTF-16. */
+/** Returns the text of a whole file, without its byte order mark. Throws `EncodingError`. */
 export function textOf(bytes: Buffer): string {
-  return new TextDecoder(encodingOf(bytes) ?? 'utf-8', { fatal: true }).decode(bytes)
+  const encoding = encodingOf(bytes)
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
+  } catch (cause) {
+    throw new EncodingError(`it is not ${encoding.toUpperCase()}, so save it as UTF-8`, { cause })
+  }
 }
 
-/**
- * Detects the encoding, or returns undefined if it needs more bytes. Without a byte order mark, two ASCII characters of
- * two bytes each indicate UTF-16.
- */
-export function encodingOf(head: Buffer): Encoding | undefined {
-  const mark = head.toString('latin1', 0, 2)
-  if (mark === '\xff\xfe') return 'utf-16le'
-  if (mark === '\xfe\xff') return 'utf-16be'
-  const kinds = [...head.subarray(0, 4)].map((byte) => (byte === 0 ? '0' : isAscii(byte) ? 'a' : '-')).join('')
-  if (kinds === 'a0a0') return 'utf-16le'
-  if (kinds === '0a0a') return 'utf-16be'
-  if (mark === '\n' || mark === '\r') return 'utf-8'
-  const isCut = mark === '\xff' || mark === '\xfe' || mark === '\xef' || (mark === '\xef\xbb' && head.length === 2)
-  return isCut || 'a0a0'.startsWith(kinds) || '0a0a'.startsWith(kinds) ? undefined : 'utf-8'
-}
-
-function isAscii(byte: number): boolean {
-  return (byte >= 0x20 && byte < 0x7f) || byte === 9 || byte === 10 || byte === 13
+/** Reads the byte order mark. Throws `EncodingError` for the encodings whose zero bytes would pass for UTF-8. */
+export function encodingOf(head: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
+  const mark = head.toString('hex', 0, 4)
+  if (mark === 'fffe0000' || mark === '0000feff') throw new EncodingError('it is UTF-32, so save it as UTF-8')
+  if (mark.startsWith('fffe')) return 'utf-16le'
+  if (mark.startsWith('feff')) return 'utf-16be'
+  if (head[0] !== 0 && head[1] !== 0) return 'utf-8'
+  throw new EncodingError('it is UTF-16 or UTF-32 without a byte order mark, so save it as UTF-8')
 }

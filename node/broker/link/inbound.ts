@@ -4,7 +4,7 @@ import { limits } from '../../base/limits.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { inOrder, preparing } from '../../messaging/forward/destination.ts'
 import { type Destination, FlowBlocked, type Outcome } from '../../messaging/forward/forwarder.ts'
-import { decodeParcels } from '../../messaging/forward/parcel.ts'
+import { decodeParcels, sizeOf } from '../../messaging/forward/parcel.ts'
 import { Crossing } from './crossing.ts'
 import { store } from './destinations.ts'
 import { type Channel, channelsOf } from './flows.ts'
@@ -54,9 +54,13 @@ export class Inbound {
     current.next++
     const bytes = expanded(frame, payload)
     const parcels = decodeParcels(bytes)
+    const size = Math.max(
+      bytes.length,
+      parcels.reduce((sum, parcel) => sum + sizeOf(parcel), 0),
+    )
     const add = (sign: number) => {
       this.#pending.count += sign
-      this.#pending.bytes += sign * bytes.length
+      this.#pending.bytes += sign * size
       this.#room.wake()
     }
     add(1)

@@ -152,8 +152,27 @@ export class Caller implements Permit {
   requireRoute(right: 'write' | 'read', exchange: unknown, given: unknown): void {
     if (this.#user === undefined) return
     const [{ account, broker }, stored, route] = [this.#user, this.#text(exchange), this.#text(given ?? '')]
-    if (!broker.parameters.mayRoute(right, [account, namespaceOf(stored), nameOf(stored)], route))
+    const type = broker.exchangeTypeOf(stored as TopicName)
+    if (type === undefined) this.#requireWithinLimits(right, stored, route)
+    else if (
+      type === 'topic' &&
+      !broker.parameters.mayRoute(right, [account, namespaceOf(stored), nameOf(stored)], route)
+    )
       throw this.#refusal(`its topic permissions do not allow the routing key ${quoted(route)}`)
+  }
+
+  requireForwarding(exchange: unknown, route?: unknown): void {
+    const stored = this.#text(exchange) as TopicName
+    this.require('write', stored)
+    if ((this.#user?.broker.exchangeTypeOf(stored) ?? 'topic') === 'topic')
+      this.#requireWithinLimits('write', stored, typeof route === 'string' ? route : undefined)
+  }
+
+  #requireWithinLimits(right: 'write' | 'read', exchange: string, route: string | undefined): void {
+    if (this.#user === undefined) return
+    const { account, broker } = this.#user
+    if (broker.parameters.excludesRoute(right, [account, namespaceOf(exchange), nameOf(exchange)], route))
+      throw this.#refusal(`its topic permissions do not allow the routing key ${quoted(route ?? '#')}`)
   }
 
   requireSubjectRoute(right: 'write' | 'read', namespace: unknown, given: unknown): void {

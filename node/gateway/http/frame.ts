@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { FeedId, GroupOptions, Outgoing, QueueOptions, StartPosition, TopicName } from '../../base/types.ts'
 import { encodeRecords, type RecordInput } from '../../base/wire/body.ts'
-import { jsonOf } from '../../base/wire/json.ts'
+import { countedJsonOf } from '../../base/wire/json.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import { openRecords } from '../../base/wire/record.ts'
 import { badRequest } from './failures.ts'
@@ -160,7 +160,7 @@ export function openFrame<T>(bytes: Buffer, head: z.ZodType<T>): { head: T; body
 }
 
 export function parseJson<T>(text: string, shape: z.ZodType<T>): T {
-  const value = jsonOf(text)
+  const value = countedJsonOf(text)
   if (value === undefined) throw badRequest('a message is not JSON')
   return checkShape(value, shape)
 }

@@ -1,12 +1,14 @@
 /**
  * Reads the addresses of HTTP ports and the headers of their requests. Listening on loopback is not enough protection,
  * because any website can make a browser send requests there. A request must therefore meet two conditions:
- * - Its `Host` header names a loopback address. This prevents DNS rebinding. Other ports accept any host.
+ * - Its `Host` header names a loopback address, which prevents DNS rebinding. Beyond loopback, a port without logins
+ *   accepts the names that nobody on the internet can point at it.
  * - Its `Origin` header, if present, does not name another site than the peer or its reverse proxy.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
+import { hostname } from 'node:os'
 import { optionError } from '../../base/errors.ts'
 
 export interface ListenAddress {
@@ -83,6 +85,18 @@ export function refusalOf(headers: RequestHeaders, isOnLoopback: boolean): Refus
   if (!isForeignPage(headers)) return undefined
   const advice = "A reverse proxy must pass on the browser's host and port in X-Forwarded-Host"
   return { status: 403, message: `requests from pages of other origins are refused. ${advice}` }
+}
+
+/** One label, as the service of a container has, or a domain that exists only in private networks. */
+const privateName = /^[^.]+$|\.(localhost|local|localdomain|internal|lan|home\.arpa|svc|docker|podman|consul)$/
+
+/** For a port that needs no login and has no TLS. `own` are further hosts of the port, with or without a port number. */
+export function hostRefusalOf(headers: RequestHeaders, own: readonly (string | undefined)[]): Refusal | undefined {
+  const host = hostNameOf(headers.host)?.replace(/\.$/, '') ?? ''
+  if (isIP(host) !== 0 || privateName.test(host)) return undefined
+  if ([hostname(), ...own].some((name) => name?.replace(/:\d+$/, '').toLowerCase() === host)) return undefined
+  const advice = 'Use an IP address or a private name, or add `?advertise=NAME` to the address of the listener'
+  return { status: 403, message: `this port needs no login, and the Host header does not name it. ${advice}` }
 }
 
 /**

@@ -1,4 +1,5 @@
 /** The HTTP API of a peer. See docs/internals/gateways.md, "Local API and client". */
+
 import { randomBytes } from 'node:crypto'
 import websocket from '@fastify/websocket'
 import fastify, { type FastifyInstance } from 'fastify'
@@ -6,6 +7,7 @@ import { afterBoth } from '../../base/async.ts'
 import { GrapevineError, isError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
+import { isWithinCount } from '../../base/wire/json.ts'
 import { brokerOf } from '../contract.ts'
 import { behindFront } from '../kit/http-front.ts'
 import { hasLeft, Stalls } from '../kit/stalls.ts'
@@ -113,6 +115,11 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     },
     // Each WebSocket handler deals with its own errors.
     errorHandler: () => {},
+  })
+  const parseJson = app.getDefaultJsonParser('error', 'error')
+  app.addContentTypeParser('application/json', { parseAs: 'string' }, (request, body: string, done) => {
+    if (isWithinCount(body)) parseJson.call(app, request, body, done)
+    else done(new GrapevineError('ApiFailed', `the body has more than ${limits.jsonValuesMax} values`, { status: 413 }))
   })
   app.decorateRequest('apiCaller')
   const stalls = local && new Stalls(local.clock)

@@ -61,7 +61,7 @@ export function withOwnRights(user: User): User {
     mayEnter: (namespace) => user.mayEnter(namespace),
     ...(user.mayRoute && {
       mayRoute: (right, namespace, name, route) =>
-        user.mayRoute?.(right, namespace, name, route) || name.startsWith(temporarySubjects),
+        name.startsWith(temporarySubjects) || user.mayRoute?.(right, namespace, name, route),
     }),
     may: (right, namespace, name) =>
       user.may(right, namespace, name) || isOwnQueue(name) || name.startsWith(temporarySubjects),

@@ -57,6 +57,7 @@ export class Subscriptions {
   readonly #exclusives: Exclusives
   /** For each subscription, the temporary destinations and the unshared subscription that it keeps in use. */
   readonly #open = new Map<Subscription, readonly string[]>()
+  #selectorPasses = 0
 
   constructor(parts: SubscriptionsParts) {
     this.#parts = parts
@@ -70,6 +71,12 @@ export class Subscriptions {
     const chosen = optionsIn(options, this.#parts.scope)
     if (this.#open.size >= limits.jmsSubscriptionsMax)
       throw new JmsError('limit', `a connection can have at most ${limits.jmsSubscriptionsMax} consumers`)
+    const passes = chosen.selector?.passes ?? 0
+    if (this.#selectorPasses + passes > limits.connectionSelectorPassesMax)
+      throw new JmsError(
+        'limit',
+        'the selectors of this connection are too complex: simplify them, or close a consumer',
+      )
     const { route } = options.destination
     for (const part of route === undefined ? parts : []) {
       if (isTemporary(part)) destinations.own(part)
@@ -77,12 +84,13 @@ export class Subscriptions {
     }
     const uses = [...parts.filter(isTemporary).map(textOf), ...this.#usesOf(named)]
     const onClosed = () => {
-      this.#open.delete(subscription)
+      if (this.#open.delete(subscription)) this.#selectorPasses -= passes
       connection.served.wait(-1)
     }
     const subscription: Subscription = new Subscription({ connection, holdings, sink, credit, newId, onClosed })
     const request = { ...chosen, subscription }
     this.#open.set(subscription, uses)
+    this.#selectorPasses += passes
     connection.served.wait(1)
     try {
       if (route !== undefined) await this.#readRouted(request, await route.open(), options)

@@ -3,10 +3,12 @@
  * pages of other origins are rejected. The other files of this folder have the routes, and `websocket/` serves
  * Pulsar's WebSocket API on the same port. See docs/protocols/pulsar-admin.md.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
+import { parseCounted } from '../../base/wire/json.ts'
 import { isReadOnly } from '../../broker/accounts.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
@@ -146,7 +148,7 @@ async function bodyOf(request: IncomingMessage, bytesMax: number): Promise<unkno
   // Pulsar's Java client sends an empty text where a request has no body.
   const withoutEmpty = (key: string, value: unknown) =>
     key === '' && (value === '' || value === null) ? undefined : value
-  return text === '' ? undefined : JSON.parse(text, withoutEmpty)
+  return text === '' ? undefined : parseCounted(text, withoutEmpty)
 }
 
 function respond(response: ServerResponse, status: number, body: unknown): void {

@@ -3,12 +3,14 @@
  * configured, each request needs the password of a user with a tag. Requests from web pages of other origins are
  * rejected. See docs/protocols/amqp.md.
  */
+
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { fastify } from 'fastify'
 import { ZodError, z } from 'zod'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { parseCounted } from '../../base/wire/json.ts'
 import { isReadOnly } from '../../broker/accounts.ts'
 import { anybody } from '../../broker/permissions.ts'
 import { Access } from '../access.ts'
@@ -148,7 +150,7 @@ async function callerOf(access: Access, broker: Broker, { headers, socket }: Inc
 function jsonIn(body: string): unknown {
   if (body === '') return {}
   try {
-    return JSON.parse(body)
+    return parseCounted(body)
   } catch {
     throw new AmqpError('PRECONDITION_FAILED', 'not_json')
   }

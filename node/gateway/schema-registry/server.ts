@@ -1,8 +1,10 @@
 /** A server for Confluent's Schema Registry API. A user works in the same namespace as through Kafka's protocol. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
+import { parseCounted } from '../../base/wire/json.ts'
 import { BrokerError } from '../../broker/errors.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
@@ -93,7 +95,7 @@ async function userOf(access: Access, { headers, socket }: IncomingMessage): Pro
 
 async function bodyOf(request: IncomingMessage): Promise<unknown> {
   const text = (await readBody(request, limits.schemaRequestBytesMax)) ?? fail(413, 'The request is too large')
-  return text === '' ? undefined : JSON.parse(text)
+  return text === '' ? undefined : parseCounted(text)
 }
 
 function codeOf(error: unknown): number {

@@ -1,7 +1,7 @@
 /** One request of SNS, after its user has logged in. */
 import type { User } from '../../broker/permissions.ts'
 import type { Broker } from '../contract.ts'
-import type { Place } from '../sqs/name.ts'
+import type { RequestPlace } from '../sqs/name.ts'
 import type { Tree } from '../sqs/query.ts'
 import type { Queues } from '../sqs/queues.ts'
 import type { RecentAnswers } from '../sqs/recent.ts'
@@ -15,7 +15,7 @@ export interface PublishedIds {
 export interface Call {
   input: Tree
   user: User
-  place: Place
+  place: RequestPlace
   /** The value of the `X-Amzn-Trace-Id` header. */
   trace: string | undefined
   broker: Broker

@@ -2,6 +2,7 @@
  * The life of an HTTP subscription. It is `pending` until its endpoint confirms it, and `ended` after `Unsubscribe`. In
  * both states, its queue only delivers the confirmation and then expires, which also removes the subscription.
  */
+
 import { limits } from '../../base/limits.ts'
 import { expecting } from '../../base/tasks.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
@@ -10,6 +11,7 @@ import { isNoQueue } from '../sqs/error.ts'
 import { isFifoName } from '../sqs/name.ts'
 import { may } from '../sqs/rights.ts'
 import { agrees, checkedForSubscription, subscriptionDefaults } from './attributes.ts'
+import { baseToStore } from './base-url.ts'
 import type { Call } from './call.ts'
 import { checkDeliveryPolicy, checkUnmet, effectivePolicyOf } from './delivery-policy.ts'
 import { inAttributes, invalid, SnsError } from './error.ts'
@@ -46,14 +48,15 @@ export async function subscribeHttp(call: Call, topic: Topic, protocol: string):
     throw invalid('Attributes Reason: Subscription already exists with different attributes')
   if (isNew) await checkNew(call, topic, url, asked)
   const subscription = isNew ? { id: idOf(topic, queue), queue, attributes: { ...asked, State: 'pending' } } : known
+  const base = isNew ? baseToStore(call.place) : known.label.base
   await applyToQueue(call, topic, subscription, url)
   if (isNew) {
     if (known !== undefined) await removeSubscription(unguarded(call, topic), known)
     const endpoint = url.replace(/^(\w+:\/\/[^/:@]*:)[^/]*@/, '$1****@')
-    await addSubscription(unguarded(call, topic), { ...subscription, endpoint, user: user.name })
+    await addSubscription(unguarded(call, topic), { ...subscription, endpoint, user: user.name, base })
   }
   const isPending = stateOf(subscription) === 'pending'
-  if (isPending) await sendConfirmation(call, topic, subscription)
+  if (isPending) await sendConfirmation(call, topic, subscription, base)
   const hidesArn = isPending && textIn(input, 'ReturnSubscriptionArn')?.toLowerCase() !== 'true'
   return { SubscriptionArn: hidesArn ? 'pending confirmation' : `${topic.arn}:${subscription.id}` }
 }
@@ -119,7 +122,7 @@ export async function unsubscribeByToken(call: Call): Promise<object> {
 export async function unsubscribeHttp(call: Call, topic: Topic, known: Subscription): Promise<void> {
   if (stateOf(known) === 'pending') await deleteQueueOf(call, known)
   if (stateOf(known) !== 'confirmed') return
-  await sendConfirmation(call, topic, await changeHttp(call, topic, known, { State: 'ended' }))
+  await sendConfirmation(call, topic, await changeHttp(call, topic, known, { State: 'ended' }), known.label.base)
 }
 
 export async function httpSubscriptionsOf(topic: Topic): Promise<Subscription[]> {

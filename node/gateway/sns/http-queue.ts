@@ -2,6 +2,7 @@
  * An HTTP subscription is a queue with a push. This file makes the queue and its push follow the subscription's
  * attributes, and puts messages in the queue. The subscriber needs no permission on that queue.
  */
+
 import { randomUUID } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
 import { snsHeader } from '../../base/message/headers.ts'
@@ -10,6 +11,7 @@ import type { Headers, TopicName } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { httpQueuePrefix, nameInArn, storedIn } from '../sqs/name.ts'
 import type { SqsQueue } from '../sqs/queues.ts'
+import { baseOf } from './base-url.ts'
 import type { Call } from './call.ts'
 import { delaysMsOf, effectivePolicyOf } from './delivery-policy.ts'
 import { idOf, type Subscription, stateOf } from './subscription.ts'
@@ -74,8 +76,14 @@ export async function sendToPush({ queues }: Call, queue: SqsQueue, message: Htt
   await queue.core.send(value, { headers: { ...headers, [snsHeader]: `${type} ${id}` }, expiresDead })
 }
 
-export async function sendConfirmation(call: Call, topic: Topic, subscription: Described): Promise<void> {
+export async function sendConfirmation(
+  call: Call,
+  topic: Topic,
+  subscription: Described,
+  base: string | undefined,
+): Promise<void> {
   const { broker, place, signer, queues } = call
+  const endpoint = baseOf(place, base)
   const [sign, queue, { attributes }] = await Promise.all([signer.open(), queues.get(subscription.queue), topic.get()])
   const { sns, secret = '' } = broker.pushes.settingsOf(subscription.queue) ?? {}
   const isPending = stateOf(subscription) === 'pending'
@@ -86,10 +94,10 @@ export async function sendConfirmation(call: Call, topic: Topic, subscription: D
   const fields = {
     Type: isPending ? ('SubscriptionConfirmation' as const) : ('UnsubscribeConfirmation' as const),
     ...{ MessageId: randomUUID(), Token, TopicArn, Message },
-    SubscribeURL: `${place.endpoint}/?Action=ConfirmSubscription&TopicArn=${TopicArn}&Token=${Token}`,
+    SubscribeURL: `${endpoint}/?Action=ConfirmSubscription&TopicArn=${TopicArn}&Token=${Token}`,
     Timestamp: new Date(broker.clock.now()).toISOString(),
   }
-  const signature = sign(fields, { version: attributes.SignatureVersion, endpoint: place.endpoint })
+  const signature = sign(fields, { version: attributes.SignatureVersion, endpoint })
   await sendToPush(call, queue, {
     type: fields.Type,
     id: fields.MessageId,

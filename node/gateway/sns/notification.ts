@@ -1,10 +1,13 @@
 /** One published message, and the form in which each subscription's queue gets it. */
+
 import { hash } from 'node:crypto'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Work } from '../../base/wire/work.ts'
 import { checkCharacters, headersOf } from '../sqs/message-attributes.ts'
+import type { RequestPlace } from '../sqs/name.ts'
 import { isFifoName } from '../sqs/name.ts'
 import type { Outgoing } from '../sqs/send.ts'
+import { baseOf } from './base-url.ts'
 import type { PublishedIds } from './call.ts'
 import { attributeFields, bodyFields, type Fields } from './fields.ts'
 import { type Filter, filterOf } from './filter.ts'
@@ -17,8 +20,7 @@ import type { Texts } from './wire.ts'
 export interface Origin {
   readonly topicArn: string
   readonly attributes: Texts
-  /** The base URL at which the publisher reached this peer. */
-  readonly endpoint: string
+  readonly place: RequestPlace
   readonly timestamp: string
 }
 
@@ -38,7 +40,7 @@ export class Notification {
   readonly #chosen = new Set<string>()
   /** The fields of each body. The key of the attributes is undefined. */
   readonly #fields = new Map<string | undefined, Fields | undefined>()
-  /** The signature of each body. All subscriptions share it. */
+  /** The signature of each base URL and body, which most subscriptions share. */
   readonly #signatures = new Map<string, Texts>()
 
   constructor(message: Published, origin: Origin) {
@@ -105,7 +107,8 @@ export class Notification {
 
   #envelopeFor(subscription: Subscription, sign: Sign | undefined, token?: string): string {
     const [{ ids, subject, attributes }, body] = [this.#message, this.#bodyFor(subscription)]
-    const { topicArn, endpoint, timestamp } = this.#origin
+    const { topicArn, place, timestamp } = this.#origin
+    const endpoint = baseOf(place, subscription.label.base)
     const typed = Object.entries(attributes).map(([name, { DataType, StringValue, BinaryValue }]) => [
       name,
       { Type: DataType, Value: StringValue ?? BinaryValue },
@@ -119,7 +122,7 @@ export class Notification {
       Timestamp: timestamp,
     }
     const how = { version: this.#origin.attributes.SignatureVersion, endpoint }
-    const signature = sign && getOrAdd(this.#signatures, body, () => sign(fields, how))
+    const signature = sign && getOrAdd(this.#signatures, `${endpoint} ${body}`, () => sign(fields, how))
     const unsigned = {
       SignatureVersion: '1',
       Signature: noSignature,

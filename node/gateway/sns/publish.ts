@@ -82,7 +82,7 @@ async function publishAll(
   const timestamp = new Date(broker.clock.now()).toISOString()
   // A consumer may dispatch on the ARN that the publisher uses, which can still have the account at Amazon.
   const topicArn = textIn(call.input, 'TopicArn') ?? textIn(call.input, 'TargetArn') ?? topic.arn
-  const origin = { topicArn, attributes, endpoint: place.endpoint, timestamp }
+  const origin = { topicArn, attributes, place, timestamp }
   const planned = messages.map((message) => {
     const group = attributes.FifoThroughputScope === 'MessageGroup' ? message.groupId : ''
     const dedupKey = message.dedupId && JSON.stringify([topic.namespace, topic.name, createdMs, group, message.dedupId])

@@ -1,4 +1,5 @@
 /** Implements the actions that create, list, change and delete subscriptions. */
+
 import { expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
@@ -6,6 +7,7 @@ import { isNoQueue } from '../sqs/error.ts'
 import { httpQueuePrefix, isFifoName, queueInArn } from '../sqs/name.ts'
 import { may } from '../sqs/rights.ts'
 import { agrees, checkedForSubscription, subscriptionDefaults } from './attributes.ts'
+import { baseToStore } from './base-url.ts'
 import type { Call } from './call.ts'
 import { effectivePolicyOf } from './delivery-policy.ts'
 import { inAttributes, invalid, SnsError } from './error.ts'
@@ -49,7 +51,14 @@ export async function subscribe(call: Call): Promise<object> {
   if (known === undefined) {
     checkRoom(all, attributes)
     checkLarge(stored.attributes, [...all.map(protocolOf), 'sqs'])
-    await addSubscription(topic, { queue, endpoint, user: user.name, attributes, isEarly })
+    await addSubscription(topic, {
+      queue,
+      endpoint,
+      user: user.name,
+      attributes,
+      isEarly,
+      base: baseToStore(call.place),
+    })
   } else if (!agrees(attributes, { ...subscriptionDefaults, ...known.attributes }))
     throw invalid('Attributes Reason: Subscription already exists with different attributes')
   else if (known.bindings.length === 1 && !known.label.lasting)

@@ -1,6 +1,6 @@
 /** An SQS request, independent of whether it arrived in the JSON or the Query protocol. */
 import type { Input } from './input.ts'
-import { type Place, queueInUrl } from './name.ts'
+import { queueInUrl, type RequestPlace } from './name.ts'
 import type { Queues, SqsQueue } from './queues.ts'
 import { type Caller, requireRight } from './rights.ts'
 import type { MoveTasks } from './tasks.ts'
@@ -9,7 +9,7 @@ export interface Call extends Caller {
   input: Input
   /** The size of the request. */
   bytes: number
-  place: Place
+  place: RequestPlace
   /** The value of the `X-Amzn-Trace-Id` header. */
   trace: string | undefined
   /** Aborted if the client disconnects before the response has been written. */

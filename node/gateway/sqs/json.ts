@@ -1,4 +1,5 @@
 /** The AWS JSON protocol 1.0, which current SDKs use. */
+import { parseCounted } from '../../base/wire/json.ts'
 import { SqsError } from './error.ts'
 import { isObject } from './input.ts'
 import type { Protocol } from './protocol.ts'
@@ -17,7 +18,7 @@ export const json: Protocol = {
       throw new SqsError('UnknownOperationException', 'The header X-Amz-Target does not name an AmazonSQS action.')
     let input: unknown
     try {
-      input = body.length === 0 ? {} : JSON.parse(body.toString())
+      input = body.length === 0 ? {} : parseCounted(body.toString())
     } catch (error) {
       throw new SqsError('SerializationException', 'The body of the request is not JSON.', error)
     }

@@ -60,6 +60,14 @@ export interface Place {
   region: string
 }
 
+/** `endpoint` comes from the request's `Host` header, so a message to another user has one of these instead. */
+export interface RequestPlace extends Place {
+  /** The base URL that the operator has given for the listener. */
+  advertised: string | undefined
+  /** The base URL of the socket that has accepted the request. */
+  local: string
+}
+
 /** Begins the name of the queue behind an HTTP subscription of SNS. SQS allows no such name. */
 export const httpQueuePrefix = 'sns-http.'
 

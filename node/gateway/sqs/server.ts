@@ -258,7 +258,16 @@ async function answer(
 function placeOf(access: Access, request: IncomingMessage): Call['place'] {
   // Behind a reverse proxy that terminates TLS, the client uses HTTPS although this request arrived over HTTP.
   const scheme = request.headers['x-forwarded-proto'] === 'https' ? 'https' : schemeOf(access)
-  return { endpoint: `${scheme}://${request.headers.host}`, region: regionOf(request) }
+  const { localAddress = access.where.host, localPort = access.where.port } = request.socket
+  const host = localAddress.replace(/^::ffff:/, '')
+  const address = `${host.includes(':') ? `[${host}]` : host}:${localPort}`
+  const advertised = access.advertisedFor(address)
+  return {
+    endpoint: `${scheme}://${request.headers.host}`,
+    advertised: advertised && `${advertised.endsWith(':443') ? 'https' : schemeOf(access)}://${advertised}`,
+    local: `${schemeOf(access)}://${address}`,
+    region: regionOf(request),
+  }
 }
 
 function disconnectSignalOf(response: ServerResponse): AbortSignal {

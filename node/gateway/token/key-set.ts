@@ -15,7 +15,10 @@ import { isSecure } from './options.ts'
 export type KeySetParts = Pick<Broker, 'clock' | 'report' | 'providerKeys'>
 
 const discovery = z.object({ issuer: z.string(), jwks_uri: z.string() })
-const text = z.string().optional()
+const text = z
+  .string()
+  .nullish()
+  .transform((value) => value ?? undefined)
 /** Leaves out the certificates, which are large. */
 const key = z.object({
   kty: z.string(),
@@ -28,7 +31,13 @@ const key = z.object({
   x: text,
   y: text,
 })
-const keySet = z.object({ keys: z.array(key).min(1) })
+/** RFC 7517, section 5: a key that cannot be understood is skipped. It must not keep withdrawn keys in use. */
+const keySet = z.object({
+  keys: z
+    .array(z.unknown())
+    .min(1)
+    .transform((keys) => keys.flatMap((each) => key.safeParse(each).data ?? [])),
+})
 
 const byPeer = new WeakMap<object, Map<string, KeySet>>()
 
@@ -85,7 +94,8 @@ export class KeySet {
       const keys = await within(clock, limits.providerTimeoutMs, (signal) => keysOf(issuer, signal))
       this.#use(keys)
       this.#superseded = providerKeys.get(issuer)
-      this.#endOutage = void this.#endOutage?.()
+      this.#endOutage?.()
+      this.#endOutage = undefined
       clock.tasks.run("store the provider's keys", providerKeys.set(issuer, keys), operatingErrors)
     } catch (error) {
       const { message, cause } = Object(error)

@@ -80,7 +80,8 @@ async function verifyWithAny(token: string, keys: JWTVerifyGetKey, options: JWTV
       try {
         return await jwtVerify(token, key, options)
       } catch (refusal) {
-        if (!(refusal instanceof errors.JWSSignatureVerificationFailed)) throw refusal
+        // A TypeError means a key that cannot be used, such as a short one.
+        if (!(refusal instanceof errors.JWSSignatureVerificationFailed || refusal instanceof TypeError)) throw refusal
       }
     throw new errors.JWSSignatureVerificationFailed()
   }

@@ -3,7 +3,7 @@ import { limits } from '../../base/limits.ts'
 import type { Headers } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
-import { jsonOf } from '../../base/wire/json.ts'
+import { countedJsonOf } from '../../base/wire/json.ts'
 
 export interface Content {
   readonly value: Uint8Array
@@ -88,7 +88,7 @@ export function encodeParcels(parcels: readonly Parcel[]): Buffer {
 /** The values are views of `bytes`. Throws `WireError`. */
 export function decodeParcels(bytes: Uint8Array): Parcel[] {
   let end = 4 + (bytes.length < 4 ? 0 : buffer(bytes).readUInt32BE(0))
-  const described = jsonOf(bytes.subarray(4, end))
+  const described = countedJsonOf(buffer(bytes).toString('utf8', 4, end))
   const isList = Array.isArray(described) && described.length > 0 && described.length <= limits.forwardWindowMax
   if (!isList || !described.every(isDescription)) throw new WireError('the messages of a batch are malformed')
   let [origin, headers] = ['', {} as Headers]
@@ -100,6 +100,12 @@ export function decodeParcels(bytes: Uint8Array): Parcel[] {
     return { origin, position: p, value, headers, key: k, time: t, partition: r, exact: x }
   })
   if (end !== bytes.length) throw new WireError('the values of a batch have another size than it says')
+  // Shared headers are sent once, and stored with each message.
+  let room = bytes.length + limits.forwardWindowBytesMax
+  for (const parcel of parcels) {
+    room -= sizeOf(parcel)
+    if (room < 0) throw new WireError('the messages of a batch are too large')
+  }
   return parcels
 }
 

@@ -1,4 +1,5 @@
 /** Turns the tree of a selector into closures. A condition is true, false or `unknown`, as in SQL. */
+import { getOrAdd } from '../../wire/maps.ts'
 import { type Reader, readerOf, type Selectable, stepChars } from './identifiers.ts'
 import { calculate, compare, converted, equals, negate, no, truthOf, unknown, type Value, yes } from './operators.ts'
 import type { Expression } from './parser.ts'
@@ -6,6 +7,8 @@ import type { Expression } from './parser.ts'
 export interface CompileOptions {
   /** If true, every string may stand for a number or a boolean, even if its sender gave it the type string. */
   readonly convertsStrings: boolean
+  /** The values that were read from the current message. The caller empties it after each message. */
+  readonly values: Map<string, Value>
 }
 
 /** The returned function throws if an operator does not apply to the message's values. */
@@ -60,8 +63,13 @@ function compile(expression: Expression, options: CompileOptions): Reader {
       return () => value
     }
     case 'name': {
-      const read = readerOf(expression.name)
-      return options.convertsStrings ? (message) => untyped(read(message)) : read
+      const { name } = expression
+      const read = readerOf(name)
+      const readOnce = options.convertsStrings ? (message: Selectable) => untyped(read(message)) : read
+      return (message) => {
+        message.work?.spend(1)
+        return getOrAdd(options.values, name, () => readOnce(message))
+      }
     }
     case 'and':
       return (message) => logic(no, operands, message)

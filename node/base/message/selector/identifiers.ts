@@ -53,7 +53,7 @@ export function readerOf(name: string): Reader {
 
 function propertyValue({ headers, work }: Selectable, name: string): Value {
   const property = applicationProperty(headers, name)
-  work?.spend(1 + (property?.text.length ?? 0) / stepChars)
+  work?.spend((property?.text.length ?? 0) / stepChars)
   if (property === undefined) return unknown
   return property.type === undefined ? { type: 'text', value: property.text } : typedValueOf(property)
 }

@@ -9,6 +9,8 @@ export interface LikePattern {
   readonly searchedChars: number
   /** The time of `test` is about this many passes over the text. */
   readonly passes: number
+  /** Like `passes`, but a search for plain text, which is native and mostly fast, counts only once. */
+  readonly usualPasses: number
   test(text: string): boolean
 }
 
@@ -19,9 +21,11 @@ export function likePatternOf(pattern: string, escapeChar: string | undefined): 
   const [first = [], ...middle] = segmentsOf(pattern, escapeChar)
   const last = middle.pop()
   const searched = middle.filter((segment) => segment.length > 0)
+  const passes = searched.reduce((most, { length }) => Math.max(most, 4 + length / wordBits), 0)
   let searches: Search[] | undefined
   return {
-    passes: searched.reduce((most, { length }) => Math.max(most, 4 + length / wordBits), 0),
+    passes,
+    usualPasses: searched.every(isPlain) ? Math.min(1, passes) : passes,
     searchedChars: searched.reduce((sum, segment) => sum + segment.length, 0),
     test(text) {
       let at = endOf(first, text, 0)
@@ -70,10 +74,14 @@ type Search = (text: string, from: number) => number
 
 const wordBits = 32
 
+function isPlain(segment: Segment): boolean {
+  return segment.length <= wordBits && !segment.includes(undefined) && segment.join('').isWellFormed()
+}
+
 /** The shift-and algorithm: bit `i` of `state` says that the last `i + 1` characters match the segment's beginning. */
 function searchOf(segment: Segment): Search {
   const plain = segment.join('')
-  if (segment.length <= wordBits && !segment.includes(undefined) && plain.isWellFormed())
+  if (isPlain(segment))
     return (text, from) => {
       const at = text.indexOf(plain, from)
       return at < 0 ? at : at + plain.length

@@ -1,5 +1,6 @@
 /** Compares and combines values, with Java's rules for numbers. */
 import { limits } from '../../limits.ts'
+import { getOrAdd } from '../../wire/maps.ts'
 import { javaTextOf, type NumberValue, numberIn, type TypedValue } from '../values.ts'
 
 /** A `text` is a string whose sender recorded no type, so it may stand for a number or a boolean. */
@@ -23,8 +24,16 @@ const isFloating = ({ type }: NumberValue) => type === 'float' || type === 'doub
 /** Converts a `text` that spells a number or a boolean. Returns any other value unchanged. */
 export function converted(value: Value): Value {
   if (value.type !== 'text') return value
-  if (numeral.test(value.value)) return numberIn(value.value)
-  return /^(?:true|false)$/i.test(value.value) ? truthOf(value.value.length === 4) : value
+  return value.value.length > longChars ? getOrAdd(conversions, value, () => spelled(value)) : spelled(value)
+}
+
+/** A text of this length is converted once for a message, however often the selector names it. */
+const longChars = 64
+const conversions = new WeakMap<Value, Value>()
+
+function spelled(text: Value & { type: 'text' }): Value {
+  if (numeral.test(text.value)) return numberIn(text.value)
+  return /^(?:true|false)$/i.test(text.value) ? truthOf(text.value.length === 4) : text
 }
 
 export function equals(left: Value, right: Value): Value {

@@ -35,7 +35,7 @@ function choosesAlternate(field: string): Rule {
     const { alternate } = fieldsOf(input[field])
     if (alternate === undefined || alternate === null) return
     permit.require('read', input.exchange)
-    permit.require('write', alternate)
+    permit.requireForwarding(alternate)
   }
 }
 
@@ -77,6 +77,7 @@ export const exchangeApi = {
     summary: 'Binds the queue or exchange `name` to an exchange.',
     needs: all(binds, ({ to, name }, permit) => {
       if (to === 'queue') permit.requireTarget(name)
+      else permit.requireForwarding(name)
     }),
     body: bindBody,
   },

@@ -24,6 +24,8 @@ export interface Permit {
   requireReadingAll(namespace: unknown): void
   /** Applies RabbitMQ's topic permissions. */
   requireRoute(right: 'write' | 'read', exchange: unknown, route: unknown): void
+  /** For a request that passes messages on to an exchange. Without `route`, they keep their own routing keys. */
+  requireForwarding(exchange: unknown, route?: unknown): void
   /** Applies them to a subject or a filter. */
   requireSubjectRoute(right: 'write' | 'read', namespace: unknown, name: unknown): void
   /** Counts the request against the namespace's quotas of storage and rate. Throws with status 507 or 429. */

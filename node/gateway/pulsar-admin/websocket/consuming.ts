@@ -1,6 +1,8 @@
 /** The consumer or reader behind a WebSocket. It has one inlet for each partition of its topic. */
+
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
+import { parseCounted } from '../../../base/wire/json.ts'
 import type { MessageId } from '../../pulsar/ids.ts'
 import { withPartition } from '../../pulsar/names.ts'
 import { reporting } from '../../pulsar/session.ts'
@@ -62,7 +64,7 @@ export class Consuming implements Endpoint {
   /** Throws if the text is no command, which closes the WebSocket. */
   onText(text: string): void {
     const { isReader, nackDelayMs, window } = this.#options
-    const { type, messageId, permitMessages } = command.parse(JSON.parse(text))
+    const { type, messageId, permitMessages } = command.parse(parseCounted(text))
     if (type === 'isEndOfTopic')
       this.#line.reply({ endOfTopic: [...this.#inlets].every(({ hasReachedEnd }) => hasReachedEnd) })
     else if (isReader) this.#permits = Math.min(this.#permits + 1, window)

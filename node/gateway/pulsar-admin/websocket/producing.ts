@@ -1,7 +1,7 @@
 /** The producer behind a WebSocket. It answers each message with the message's id or with an error. */
 import { z } from 'zod'
 import { raceSignal, within } from '../../../base/async.ts'
-import { jsonOf } from '../../../base/wire/json.ts'
+import { countedJsonOf } from '../../../base/wire/json.ts'
 import { murmur3 } from '../../../broker/logs.ts'
 import { type Endpoint, type Line, parametersIn } from './endpoint.ts'
 import { encodeId, type WebId } from './ids.ts'
@@ -48,7 +48,7 @@ export class Producing implements Endpoint {
   onRoom(): void {}
 
   onText(text: string): void {
-    const given = message.safeParse(jsonOf(text)).data
+    const given = message.safeParse(countedJsonOf(text)).data
     const respond = (outcome: object) =>
       this.#line.reply({ ...outcome, context: given?.context ?? undefined, errorCode: 0, schemaVersion: 0 })
     const onError = (code: number, errorMsg: string) => respond({ result: `send-error:${code}`, errorMsg })
