@@ -14,7 +14,7 @@ import type { TemporaryQueue } from '../messaging/queue/temporary/queue.ts'
 import type { TemporaryOptions } from '../messaging/queue/temporary/queues.ts'
 import type { SharedQueue } from '../messaging/queue/temporary/shared-queue.ts'
 import { DurableQueue } from './durable-queue.ts'
-import { defaultExchangeName, Guard, requireQueueQuota } from './guard.ts'
+import { defaultExchangeName, Guard, requireForwarding, requireQueueQuota } from './guard.ts'
 import type { BrokerParts } from './parts.ts'
 import { anybody } from './permissions.ts'
 import { BrokerQueue } from './queue.ts'
@@ -204,11 +204,8 @@ export class QueueCatalog {
     const route = deadLetterRouteOf(rules)
     if (route === undefined || hasFixedDeadLetter) return
     if (!this.#guard.mayRedirect(name)) throw this.#guard.denial('read', 'queue', name)
-    this.#guard.require(
-      'write',
-      'exchange',
-      route.exchange === undefined ? defaultExchangeName : this.#parts.routing.nameOf(route.exchange),
-    )
+    if (route.exchange === undefined) this.#guard.require('write', 'exchange', defaultExchangeName)
+    else requireForwarding(this.#parts, this.#guard, this.#parts.routing.nameOf(route.exchange), route.route)
   }
 
   async #find(name: string, stored: TopicName): Promise<BrokerQueue | undefined> {

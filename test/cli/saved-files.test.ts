@@ -91,9 +91,25 @@ test('users are read however the file was saved, and a line that may mean two th
   for (const saved of [text, text.replaceAll('\r\n', '\r'), Buffer.from(`\ufeff${text}`, 'utf16le')])
     assert.equal(await read(saved), both)
   assert.equal(Object.entries(user(text)), both)
-  assert.match((await refusal(read(latin1(text)))).message, /users:2 is not UTF-8/)
+  assert.match((await refusal(read(latin1(text)))).message, /users cannot be read: it is not UTF-8/)
   assert.match((await refusal(read('ann:x\nshop:secret # the shop'))).message, /users:2 has a # after a space/)
   assert.throws(() => user('shop:secret # the shop'), /comment/)
+})
+
+test('a file of hashes is never read as passwords', async ({ dir }) => {
+  const read = (password: string) => passwordsOf(fileIn(dir(), 'users', `# devices\nsensor:${password}\n`))
+  const digits = 'c2FsdHNhbHRzYWx0c2FsdHNhbHRzYWx0'
+  const schemes = ['$7$101$', '$6$', '$2y$05$', '$apr1$', '$argon2id$v=19$', '{SHA}', '{SSHA512}', 'PBKDF2$sha256$901$']
+  const others = [
+    `pbkdf2_sha256$1$${digits}`,
+    `SCRAM-SHA-256$4096:${digits}`,
+    `ENC(${digits})`,
+    `realm:${'a1'.repeat(16)}`,
+  ]
+  for (const hash of [...schemes.map((scheme) => scheme + digits), ...others])
+    assert.match((await refusal(read(hash))).message, /users:2 has a hash/)
+  for (const password of ['$ecret$', '$1million', '{open}sesame', 'a1'.repeat(32), digits])
+    assert.is((await read(password)).value.get('sensor'), password)
 })
 
 test.run()

@@ -53,9 +53,13 @@ test('lines are the same in every encoding, with every line end, however the byt
   )
 })
 
-test('UTF-16 without a mark is seen by its ASCII characters', async () => {
+test('UTF-16 without a mark is refused by name', async () => {
   for (const save of [(text: string) => Buffer.from(text, 'utf16le'), big])
-    for (const size of [1, 2, 3, 100]) assert.equal(await read(save('a\r\nбв\r\n'), {}, size), ['a', 'бв'])
+    for (const size of [1, 2, 3, 100])
+      assert.match(
+        (await refusal(read(save('ab\r\nбв\r\n'), {}, size))).message,
+        'UTF-16 or UTF-32 without a byte order mark',
+      )
   assert.equal(await read(Buffer.from('a\0b')), ['a\0b'])
   const cut = await refusal(read(Buffer.from('\ufeffab', 'utf16le').subarray(0, 5)))
   assert.match(cut.message, 'UTF-16LE')

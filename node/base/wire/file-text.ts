@@ -19,6 +19,6 @@ export function encodingOf(head: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (mark === 'fffe0000' || mark === '0000feff') throw new EncodingError('it is UTF-32, so save it as UTF-8')
   if (mark.startsWith('fffe')) return 'utf-16le'
   if (mark.startsWith('feff')) return 'utf-16be'
-  if (head[0] !== 0 && head[1] !== 0) return 'utf-8'
+  if (!/^((..00)+|(00..)+)$/.test(mark)) return 'utf-8'
   throw new EncodingError('it is UTF-16 or UTF-32 without a byte order mark, so save it as UTF-8')
 }

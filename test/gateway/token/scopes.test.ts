@@ -42,7 +42,7 @@ test('scopes give namespaces, routing keys and roles', () => {
     ['eu.paid', 'us.paid'].map((key) => user.mayRoute('write', 'acme/shop', 'events', key)),
     [true, false],
   )
-  assert.ok(user.mayRoute('read', 'test-1', 'events', 'any'))
+  assert.is(user.mayRoute('read', 'test-1', 'events', 'any'), undefined)
   assert.equal([user.isAdministrator, userOf('tag:administrator').isAdministrator], [false, true])
 })
 

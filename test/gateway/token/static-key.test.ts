@@ -15,9 +15,7 @@ function tokenOf(alg: string, claims: object, signer: (data: Buffer) => Buffer):
 
 const kinds = {
   'an RSA key': ['RS256', () => generateKeyPairSync('rsa', { modulusLength: 2048 })],
-  'a short RSA key': ['RS256', () => generateKeyPairSync('rsa', { modulusLength: 1024 })],
   'the curve P-256': ['ES256', () => generateKeyPairSync('ec', { namedCurve: 'P-256' })],
-  'the curve secp256k1': ['ES256', () => generateKeyPairSync('ec', { namedCurve: 'secp256k1' })],
 }
 
 for (const [kind, [alg, generate]] of Object.entries(kinds))
@@ -52,6 +50,15 @@ for (const [kind, [alg, generate]] of Object.entries(kinds))
 test('a short secret, and a key of another kind, are refused at the start', async () => {
   const edwards = generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'der' })
   for (const source of [Buffer.from('short'), edwards]) assert.is(await codeOf(tokenKeyOf(source)), 'InvalidOption')
+})
+
+test('a short RSA key and an unusual curve are refused', async () => {
+  const pairs = [
+    generateKeyPairSync('rsa', { modulusLength: 1024 }),
+    generateKeyPairSync('ec', { namedCurve: 'secp256k1' }),
+  ]
+  for (const { publicKey } of pairs)
+    assert.is(await codeOf(tokenKeyOf(publicKey.export({ type: 'spki', format: 'der' }))), 'InvalidOption')
 })
 
 test.run()

@@ -80,8 +80,7 @@ const routesDeadLetters: Rule = ({ queue, change }, permit) => {
   const exchange = given ?? permit.deadLetterExchangeOf(queue)
   if (exchange === undefined) return
   permit.require('read', queue)
-  permit.require('write', exchange)
-  if (typeof route === 'string') permit.requireRoute('write', exchange, route)
+  permit.requireForwarding(exchange, route)
 }
 
 /** A push reads the queue, and with its secret a user could forge the queue's messages. */
