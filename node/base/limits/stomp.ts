@@ -4,6 +4,9 @@ import { KiB, MiB, second } from './units.ts'
 export const stompLimits = {
   /** The HTTP request that opens a WebSocket for STOMP or MQTT. Browsers send their cookies with it. */
   webSocketRequestBytesMax: 32 * KiB,
+  /** A WebSocket message of STOMP or MQTT, and any WebSocket message before the login. */
+  webSocketClientMessageBytesMax: 17 * MiB,
+  webSocketGreetingBytesMax: 512 * KiB,
   /** The command and headers of a frame, and the number of its headers. ActiveMQ allows 1,000 headers too. */
   stompHeadBytesMax: 256 * KiB,
   stompHeadersMax: 1_000,

@@ -100,6 +100,7 @@ export class ClientConnection implements OpenConnection {
   #blocking: PromiseWithResolvers<void> | undefined
   #isAlone = false
   #heldBytes = 0
+  #partialBytes = 0
   #isEnding = false
 
   constructor(parts: ConnectionParts, converse: (connection: ClientConnection) => Conversation) {
@@ -148,6 +149,7 @@ export class ClientConnection implements OpenConnection {
         if (this.#isPaused) this.#lastActivityAt = clock.now()
         this.outbox.onSent()
       },
+      onPartial: (bytes) => this.#onPartial(bytes),
       onEnding: () => this.linger(),
       onClosed: () => this.#input.onClosed(),
     })
@@ -221,6 +223,16 @@ export class ClientConnection implements OpenConnection {
     if (this.#isEnding || unnamed.size >= limits.clientUnnamedMax) return
     unnamed.add(this)
     this.#beat(heartbeat)
+  }
+
+  #onPartial(bytes: number): void {
+    const more = bytes - this.#partialBytes
+    this.#partialBytes = bytes
+    this.#lastActivityAt = this.clock.now()
+    if (more <= 0) this.budget.release(-more)
+    else if (this.#login === undefined && bytes > limits.webSocketGreetingBytesMax) this.destroy()
+    else if (this.budget.keep(more)) this.budget.onProgress()
+    else this.destroy()
   }
 
   #beat(heartbeat: Heartbeat | undefined): void {

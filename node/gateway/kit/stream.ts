@@ -8,6 +8,8 @@ export interface StreamEvents {
   onData(chunk: Buffer): void
   /** Called when the bytes of the last `write` have left this process. Never called from within `write`. */
   onSent(): void
+  /** Called for any input of a WebSocket, with the bytes of the incomplete message that the stream holds. */
+  onPartial?(bytes: number): void
   /** Called if the stream has ended by itself and waits for the client to close, which a client may never do. */
   onEnding?(): void
   onClosed(): void

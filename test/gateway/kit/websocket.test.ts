@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
+import { setImmediate as turn } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
 import { SocketStream } from '../../../node/gateway/kit/stream.ts'
@@ -14,7 +15,7 @@ const options = { subprotocols: ['new', 'old'], prefersText: true, access: { isO
 
 /** The key and its answer are the example of RFC 6455, as is the masked frame with the text "Hello". */
 const requestWith = (more = '') =>
-  `GET /any HTTP/1.1\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n${more}\r\n`
+  `GET /any HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n${more}\r\n`
 const hello = Buffer.from('818537fa213d7f9f4d5158', 'hex')
 const ping = Buffer.from('898537fa213d7f9f4d5158', 'hex')
 
@@ -22,8 +23,15 @@ function opened(isOpen = true) {
   const inner = new FakeStream()
   const received: Buffer[] = []
   const stream = new OptionalWebSocket(inner, { ...options, access: { isOpen } })
-  stream.start({ onData: (chunk) => received.push(chunk), onSent() {}, onClosed() {} })
-  return { inner, input: () => Buffer.concat(received).toString(), output: () => Buffer.concat(inner.read()) }
+  const partials: number[] = []
+  const onPartial = (bytes: number) => partials.push(bytes)
+  stream.start({ onData: (chunk) => received.push(chunk), onPartial, onSent() {}, onClosed() {} })
+  const output = async () => {
+    const chunks: Uint8Array[] = []
+    for (let round = 0; round < 3; round++) chunks.push(...(await turn().then(() => inner.read())))
+    return Buffer.concat(chunks)
+  }
+  return { inner, input: () => Buffer.concat(received).toString(), output, partials }
 }
 
 async function echoingSocket(use: TestTools['use']): Promise<WebSocket> {
@@ -52,57 +60,70 @@ test('a real client exchanges text, fragments, large binary messages, pings and 
     await once(socket, 'pong')
   }
   await until(() => Buffer.concat(echoed).equals(Buffer.concat(parts)), 10_000, 'the echo')
-  socket.close()
+  socket.close(1000)
   assert.is((await once(socket, 'close'))[0], 1000)
 })
 
-test('the request and the frames may be cut anywhere', () => {
+test('the request and the frames may be cut anywhere', async () => {
   const bytes = Buffer.concat([Buffer.from(requestWith()), hello, ping, hello])
   for (let size = 1; size <= bytes.length; size++) {
     const { inner, input, output } = opened()
-    for (let at = 0; at < bytes.length; at += size) inner.send(bytes.subarray(at, at + size))
+    for (let at = 0; at < bytes.length; at += size) inner.send(Buffer.from(bytes.subarray(at, at + size)))
+    assert.match((await output()).toString('latin1'), /Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n\x8a.Hello$/)
     assert.is(input(), 'HelloHello')
-    assert.match(output().toString('latin1'), /Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n\x8a.Hello$/)
   }
 })
 
-test('without users, only local pages may connect, and bad requests get a status', () => {
-  const statusOf = (request: string, isOpen = true) => {
+test('without users, only local pages may connect, and bad requests get a status', async () => {
+  const statusOf = async (request: string, isOpen = true) => {
     const { inner, input, output } = opened(isOpen)
-    inner.send(Buffer.concat([Buffer.from(request), hello]))
-    const status = Number(output().toString().split(' ')[1])
+    inner.send(Buffer.concat([Buffer.from(request), request.includes('Upgrade') ? hello : Buffer.alloc(0)]))
+    const status = Number((await output()).toString().split(' ')[1])
     assert.equal([input(), inner.isEnded], status === 101 ? ['Hello', false] : ['', true])
     return status
   }
   for (const origin of ['http://localhost:3000', 'http://127.0.0.1', 'http://[::1]:80'])
-    assert.is(statusOf(requestWith(`Origin: ${origin}\r\n`)), 101)
+    assert.is(await statusOf(requestWith(`Origin: ${origin}\r\n`)), 101)
   for (const origin of ['https://shop.test', 'null', 'http://localhost.shop.test', 'http://127.0.0.1.shop.test']) {
-    assert.is(statusOf(requestWith(`Origin: ${origin}\r\n`)), 403)
-    assert.is(statusOf(requestWith(`Origin: ${origin}\r\n`), false), 101)
+    assert.is(await statusOf(requestWith(`Origin: ${origin}\r\n`)), 403)
+    assert.is(await statusOf(requestWith(`Origin: ${origin}\r\n`), false), 101)
   }
-  assert.is(statusOf(requestWith('Sec-WebSocket-Protocol: chat\r\n')), 400)
-  assert.is(statusOf('GET / HTTP/1.1\r\n\r\n'), 426)
-  assert.is(statusOf(`GET /${'x'.repeat(40_000)}`), 431)
+  assert.is(await statusOf(requestWith('Sec-WebSocket-Protocol: chat\r\n')), 400)
+  assert.is(await statusOf('GET / HTTP/1.1\r\n\r\n'), 426)
+  assert.is(await statusOf(`GET /${'x'.repeat(40_000)}`), 431)
 })
 
-test('a client that pings without reading makes the peer keep one pong', () => {
+test('a client that pings without reading makes the peer hang up', async () => {
   const { inner, output } = opened()
   inner.send(Buffer.from(requestWith()))
-  output()
-  for (let count = 0; count < 1_000; count++) inner.send(ping)
-  assert.is(output().length, 2 * 7)
+  await output()
+  for (let count = 0; count < 1_000; count++) inner.send(Buffer.from(ping))
+  assert.ok((await output()).length <= 62 * 7)
+  assert.ok(inner.isEnded)
+  inner.destroy()
 })
 
-test('damaged frames pass or close the WebSocket with the status 1002', () => {
+test('the bytes of an incomplete message are reported until it is complete', async () => {
+  const { inner, output, partials } = opened()
+  inner.send(Buffer.from(requestWith()))
+  await output()
+  inner.send(Buffer.from(hello))
+  for (const part of [hello.subarray(0, 8), hello.subarray(8), ping]) inner.send(Buffer.from(part))
+  assert.equal(partials.slice(-4), [8, 0, 0, 0])
+})
+
+test('damaged frames pass or close the WebSocket with a status', async () => {
   const draw = random(1)
   let refused = 0
   for (let round = 0; round < 5_000; round++) {
     const { inner, output } = opened()
     inner.send(Buffer.from(requestWith()))
+    await output()
     for (const frame of [hello, ping, hello]) inner.send(Buffer.from(mutated(draw, frame)))
-    const end = output().subarray(-4).toString('hex')
-    assert.is(inner.isEnded, end === '880203ea' || end === '880203e8')
+    const end = (await output()).toString('hex')
+    assert.is(inner.isEnded, /88(0203e[8-9a-f]|0203f1|00)$/.test(end), end)
     refused += Number(inner.isEnded)
+    inner.destroy()
   }
   assert.ok(refused > 0 && refused < 5_000)
 })

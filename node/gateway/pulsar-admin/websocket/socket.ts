@@ -2,14 +2,12 @@
  * One WebSocket. As in Pulsar, the handshake is answered only after the producer or consumer has been created, so that
  * the HTTP status tells the client why that has failed.
  */
-import { type IncomingMessage, STATUS_CODES } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import { limits } from '../../../base/limits.ts'
 import type { Access } from '../../access.ts'
 import type { Broker } from '../../contract.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../../kit/connection.ts'
-import { PartialBytes } from '../../kit/partial.ts'
-import { FrameReader, frameHeaderOf, opcodes } from '../../kit/websocket-frames.ts'
-import { handshakeFor, refusal } from '../../kit/websocket-handshake.ts'
+import { isRemotePage, type WebSocketStream } from '../../kit/websocket.ts'
 import { pulsarErrorOf } from '../../pulsar/errors.ts'
 import { coreNamespaceOf, parseTopicName } from '../../pulsar/names.ts'
 import { Topics } from '../../pulsar/topics.ts'
@@ -22,52 +20,40 @@ import { Producing } from './producing.ts'
 export interface SocketParts {
   readonly client: ClientConnection
   readonly request: IncomingMessage
+  readonly stream: WebSocketStream
   readonly broker: Broker
   readonly access: Access
   readonly transactions: Transactions
   readonly messageBytesMax: number
 }
 
-const closeCodes = { goingAway: 1001, badData: 1007, tooLarge: 1009, failed: 1011 } as const
+const closeCodes = { goingAway: 1001, badData: 1007, failed: 1011 } as const
 const closeReasonBytesMax = 123
-/** Base64 makes the largest payload a third longer, and the rest is for its properties. */
-const textBytesMax = 2 * limits.pulsarMessageBytesMax
 const pathPattern =
   /^\/ws\/v2\/(producer|consumer|reader)\/((?:non-)?persistent)\/([^/]+\/[^/]+)\/([^/]+)(?:\/([^/]+))?\/?$/
 
 export class WebSocketConversation implements Conversation {
   readonly #parts: SocketParts
-  readonly #reader = new FrameReader()
-  readonly #partial: PartialBytes
   #state: 'opening' | 'open' | 'over' = 'opening'
   #endpoint: Endpoint | undefined
   #kind = ''
 
   constructor(parts: SocketParts) {
     this.#parts = parts
-    this.#partial = new PartialBytes(parts.client.budget, () => new Error('the connection has used up its memory'))
     // The connection is complete only after this constructor has returned.
     Promise.resolve()
       .then(() => this.#open())
       .catch((error) => this.#fail(error))
   }
 
-  onData(chunk: Buffer): void {
-    if (this.#state === 'opening') this.#refuse(400, 'A client must wait for the handshake.')
+  onData(message: Buffer): void {
     if (this.#state !== 'open') return
-    const { data, ends, ping, closeCode } = this.#reader.read(chunk)
+    this.#parts.client.served.did(`WebSocket ${this.#kind}`)
     try {
-      let from = 0
-      for (const end of ends) {
-        this.#onPiece(data.subarray(from, end), true)
-        from = end
-      }
-      if (from < data.length) this.#onPiece(data.subarray(from), false)
+      this.#endpoint?.onText(message.toString())
     } catch (error) {
       this.#close(closeCodes.badData, Object(error).message)
     }
-    if (ping !== undefined) this.#send(opcodes.pong, ping)
-    if (closeCode !== undefined) this.#close(closeCode, '')
   }
 
   onRoom(): void {
@@ -80,7 +66,6 @@ export class WebSocketConversation implements Conversation {
   }
 
   onClosed(): void {
-    this.#partial.clear()
     this.#end()
   }
 
@@ -98,11 +83,10 @@ export class WebSocketConversation implements Conversation {
   }
 
   async #open(): Promise<void> {
-    const { client, request, broker, access, transactions } = this.#parts
+    const { client, request, stream, broker, access, transactions } = this.#parts
     const { remoteHost, remotePort } = client.ends
-    const head = ['GET', ...Object.entries(request.headers).map((header) => header.join(': '))].join('\r\n')
-    const { response, isAccepted, isForeignPage } = handshakeFor(head, { subprotocols: [], access })
-    if (!isAccepted) return this.#respond(response, 'over')
+    if (!stream.admits(request)) return this.#hangUp()
+    const isForeignPage = isRemotePage(request)
     const { pathname, searchParams: query } = URL.parse(request.url ?? '', 'ws://peer') ?? refuse(400, 'Bad URL')
     // A browser sends a remembered password for any page, so a page from another host must bring a token.
     const header = isForeignPage ? undefined : request.headers.authorization
@@ -123,7 +107,7 @@ export class WebSocketConversation implements Conversation {
     if (this.#state === 'over') return
     const { user, isAdministrator } = login
     client.served.identify(this.#software, user.name || undefined)
-    client.open(login, { ms: limits.pulsarKeepAliveMs, send: () => this.#send(opcodes.ping, Buffer.alloc(0)) })
+    client.open(login, { ms: limits.pulsarKeepAliveMs, send: () => stream.ping() })
     const about = { software: this.#software, address: `${remoteHost}:${remotePort}` }
     const line: Line = {
       session: {
@@ -137,7 +121,7 @@ export class WebSocketConversation implements Conversation {
         topics: new Topics(broker, user),
       },
       ...{ topic, query },
-      reply: (message) => this.#send(opcodes.text, Buffer.from(JSON.stringify(message))),
+      reply: (message) => this.#send(Buffer.from(JSON.stringify(message))),
       fail: (error) => this.#fail(error),
     }
     if (this.#state !== 'opening') return
@@ -145,26 +129,17 @@ export class WebSocketConversation implements Conversation {
     this.#endpoint =
       kind === 'producer' ? new Producing(line) : new Consuming(line, subscription && decodeName(subscription, true))
     await this.#endpoint.open()
-    this.#respond(response, 'open')
+    if (this.#state !== 'opening') return
+    stream.accept(request)
+    if (!stream.hasMessages) return this.#hangUp()
+    this.#state = 'open'
     this.onRoom()
   }
 
-  #onPiece(piece: Buffer, isLast: boolean): void {
-    if (this.#partial.size + piece.length > textBytesMax)
-      this.#close(closeCodes.tooLarge, `a message may have ${textBytesMax} bytes`)
-    if (this.#state !== 'open') return
-    const bytes = isLast ? this.#partial.join(piece) : this.#partial.add(piece)
-    if (!isLast) return
-    this.#partial.clear()
-    this.#parts.client.served.did(`WebSocket ${this.#kind}`)
-    this.#endpoint?.onText(bytes.toString())
-  }
-
-  #send(opcode: number, payload: Buffer): void {
+  #send(message: Buffer): void {
     const { outbox } = this.#parts.client
     if (this.#state !== 'open') return
-    outbox.add(frameHeaderOf(opcode, payload.length))
-    outbox.add(payload)
+    outbox.addMessage([message])
     outbox.schedule()
   }
 
@@ -176,26 +151,17 @@ export class WebSocketConversation implements Conversation {
   }
 
   #refuse(status: number, reason: string): void {
-    const sentence = Buffer.from(reason).toString('latin1')
-    this.#respond(refusal(`${status} ${STATUS_CODES[status]}`, sentence).response, 'over')
-  }
-
-  #respond(response: string, next: 'open' | 'over'): void {
-    const { client } = this.#parts
-    if (this.#state !== 'opening') return
-    client.outbox.add(Buffer.from(response, 'latin1'))
-    client.outbox.schedule()
-    if (next === 'open') this.#state = next
-    else {
-      this.#end()
-      client.end()
-    }
+    this.#parts.stream.refuse(status, reason)
+    this.#hangUp()
   }
 
   #close(code: number, reason: string): void {
     if (this.#state !== 'open') return
-    const text = reason.replace(/[^ -~]/g, '?').slice(0, closeReasonBytesMax)
-    this.#send(opcodes.close, Buffer.concat([Buffer.of(code >> 8, code & 0xff), Buffer.from(text)]))
+    this.#parts.stream.closing = [code, reason.replace(/[^ -~]/g, '?').slice(0, closeReasonBytesMax)]
+    this.#hangUp()
+  }
+
+  #hangUp(): void {
     this.#end()
     this.#parts.client.end()
   }
