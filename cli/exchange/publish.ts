@@ -14,12 +14,9 @@ export async function publish(
     const exchange = await opened.peer.exchange<string>(name, { codec: 'text' })
     const confirm = await confirmationsFor(opened, undefined, stop)
     const asked = { ...(route && { route }), ...(key && { key }), ...(headers && { headers }), mandatory, confirm }
-    // A running peer of version 0.1.0 does not know this option.
-    const checksLength = (await opened.peer.status()).version !== '0.1.0' && { refuseWhenFull: true }
     const queues: number[] = []
     try {
-      for (const value of values)
-        queues.push((await exchange.publish(argumentOf(value), { ...asked, ...checksLength })).queues)
+      for (const value of values) queues.push((await exchange.publish(argumentOf(value), asked)).queues)
     } catch (error) {
       if (queues.length > 0 && options.json) await writeJson({ queues })
       else if (queues.length > 0) tell(`sent ${queues.length} of ${countOf(values.length, 'value')}`)

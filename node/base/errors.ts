@@ -76,6 +76,11 @@ export interface ErrorData {
   TopicDeleted: { topic: string }
   /** The durable subscription was deleted while it was open. Opening it again creates a new subscription. */
   SubscriptionDeleted: { topic: string; name: string }
+  /**
+   * A limit has removed records before an open subscription read them, which ends the subscription. `topic` is the
+   * topic, or the filter of a subscriber of subjects. Subscribe again to go on with the records that are left.
+   */
+  RecordsMissed: { topic: string }
   /** The consumer group was deleted while it was in use. Opening it again creates a new group. */
   GroupDeleted: { topic: string; group: string }
   /** A durable subscription with the same name is already open on this peer. */

@@ -68,14 +68,6 @@ export class PeerEvents {
     return this.report({ ...event, time: this.#ports.clock.now() })
   }
 
-  /** Reports records that were removed before their first copy. `troubles` keeps one event for each topic. */
-  readonly onUnsentRemoved = (topic: TopicName, records: number): void => {
-    const reason = `A limit on age, size or memory has removed records of ${topic} that no other replica had (${records} so far).`
-    if (!this.troubles.some(({ type }) => type === 'unsent-removed')) this.#ports.warn?.(reason)
-    const event: PeerEvent = { type: 'unsent-removed', topic, records, reason, time: this.#ports.clock.now() }
-    this.#replace(event, (other) => other.type === event.type && other.topic === topic)
-  }
-
   /** Reports that a limit was reached. Call the returned function when the work resumes. */
   readonly onLimit = (limit: string, reason: string, topic?: TopicName): (() => void) =>
     this.report({ type: 'limit-reached', limit, ...(topic && { topic }), reason, time: this.#ports.clock.now() })

@@ -30,7 +30,14 @@ export function isNoSpace(error: unknown): boolean {
 
 /** The disk is full, failing or closed. Reads and the state database reject with the system's own errors. */
 export const diskErrors: Expected = ['StorageFull', 'StorageFailed', 'DamageError', 'PeerClosed', isSystemError]
-const goneErrors: Expected = ['TopicDeleted', 'GroupDeleted', 'SubscriptionDeleted', 'NoLog', 'LogSuperseded']
+const goneErrors: Expected = [
+  'TopicDeleted',
+  'GroupDeleted',
+  'SubscriptionDeleted',
+  'RecordsMissed',
+  'NoLog',
+  'LogSuperseded',
+]
 const meshErrors: Expected = ['ConfirmTimeout', 'ReadTimeout', 'NoMajority', 'JoinRefused']
 const refusals: Expected = ['QueueFull', 'RegistryFull', 'GroupConflict', 'GroupInUse', 'FolderInvalid']
 /** Any use of a topic, queue or log can fail with these errors. */

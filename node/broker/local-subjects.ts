@@ -1,5 +1,5 @@
 /** Implements the public API for subjects on an embedded peer. It uses a scope, as a gateway does. */
-import { closedError } from '../base/errors.ts'
+import { closedError, GrapevineError } from '../base/errors.ts'
 import { checkWhere } from '../base/message/where.ts'
 import type {
   PeerId,
@@ -143,10 +143,14 @@ export class LocalSubjects implements SubjectBackend {
   ): Promise<OpenSubscription> {
     const onMessage = (message: SubjectMessage) =>
       events.onMessage({ ...copyOf(message), isRetained: message.isRetained, ack: nothing })
+    const onMissed = () => {
+      const message = `the subscriber of ${filter} is too slow, and has missed messages: subscribe again, with a name to miss none`
+      events.onFailed(new GrapevineError('RecordsMissed', message, { topic: filter }))
+    }
     const filters = [{ filter, selector: checkWhere(where) }]
     const { resume, close } = await this.#scope.subjects.subscribe(
       filters,
-      { hasRoom: events.hasRoom, onMessage },
+      { hasRoom: events.hasRoom, onMessage, onMissed },
       { retained },
     )
     return { resume, close: async () => close() }

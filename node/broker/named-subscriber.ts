@@ -55,11 +55,11 @@ export class NamedSubscriber implements OpenSubscription {
     const { session, reading } = claimed
     try {
       const add = await subjects.prepareFilters(reading, retained)
-      for (const other of reading.filters()) if (other !== filter) reading.delete(other)
       add({
         filter: { filter, selector: checkWhere(where) },
         retained: retained && reading.filter(filter) === undefined,
       })
+      for (const other of reading.filters()) if (other !== filter) reading.delete(other)
       await session.save()
     } catch (error) {
       await session.release()

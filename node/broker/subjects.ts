@@ -163,7 +163,18 @@ export class ScopeSubjects {
           await session.release()
           throw error
         })
-    const reading = new SessionReading({ space, readers, sink, mayRead: this.mayRead, resumed, retained })
+    // The messages of a durable session stay stored, however far it is behind.
+    const onMissed = () => {
+      if (session.expiresMs === 0) sink.onMissed?.()
+    }
+    const reading = new SessionReading({
+      space,
+      readers,
+      sink: { ...sink, onMissed },
+      mayRead: this.mayRead,
+      resumed,
+      retained,
+    })
     session.reading = reading
     if (session.ending !== undefined) reading.subscription.close()
     return { session, reading }

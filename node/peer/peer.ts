@@ -244,7 +244,7 @@ class RunningPeer implements Peer {
       production: this.#assembly.options.production === true,
       ...(waiting && { waiting }),
       ...(pair.isOnOneDisk && { sharesDiskWith: pair.partner }),
-      ...(placement.unsent.removed > 0 && { unsentRemoved: placement.unsent.removed }),
+      removedByRetention: placement.retention.removed,
       ...(guests.length > 0 && { guests }),
       troubles: [...this.#assembly.events.troubles],
       peersKnown: [...presence.cards()].length,

@@ -1,6 +1,6 @@
 /** Checks G2: each subscription receives every confirmed record, and only unacknowledged records are redelivered. */
 
-import type { Reading } from '../history.ts'
+import type { FaultNote, Reading } from '../history.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { wasDeleted } from './deletions.ts'
 import {
@@ -21,8 +21,6 @@ interface Saved {
   at: number
 }
 
-/** The time for an acknowledgement to reach the topic's other replicas (a guess). Peers share cursors every second. */
-const tellMs = 3_000
 /** The time that peers need to find each other after a start or a network partition (a guess). */
 const settleMs = 15_000
 
@@ -54,7 +52,7 @@ export class DeliveredOnce implements Judge {
         maySkip(reading, gone) ? 'a repair was given up' : undefined,
       ),
       tally('G2', 'acknowledgements reach the next reader, while connected', resumed, (isKnown) =>
-        isKnown ? undefined : 'too recent, or near a fault or deletion',
+        isKnown ? undefined : 'near a deletion, or a fault of a second peer or of the network',
       ),
     ]
   }
@@ -182,16 +180,20 @@ export class DeliveredOnce implements Judge {
   #isKnown({ peer, at }: Saved, { peer: reader, openedAt, topic, name }: Reading): boolean {
     if (wasDeleted(this.#evidence.history, { topic, subscription: name }, at, openedAt)) return false
     if (peer === reader) return at < openedAt && !this.#lostBetween(peer, at, openedAt)
-    return at + tellMs < openedAt && this.#isCalm(at, openedAt)
+    return at < openedAt && this.#isCalm(at, openedAt, peer)
   }
 
-  #isCalm(from: number, to: number): boolean {
+  /** Among three members with disks, the peer that has acknowledged may crash or lose its disk at any time afterwards. */
+  #isCalm(from: number, to: number, acknowledger: string): boolean {
     const { plan, history } = this.#evidence
     const since = from - settleMs
+    const disks = plan.peers.filter(({ role, ephemeral }) => role !== 'guest' && !ephemeral).length
+    const isSurvived = (peer: string, at: number) => disks >= 3 && peer === acknowledger && at >= from
+    const isCrash = ({ event, at }: FaultNote) => event.kind === 'kill' && isSurvived(event.peer, at)
     return (
       plan.peers.every(({ name }) => isHonest(plan, name)) &&
-      !history.peerNotes.some(({ at }) => at >= since && at <= to) &&
-      !history.faults.some(({ at, endedAt = to }) => endedAt >= since && at <= to)
+      history.peerNotes.every(({ peer, at }) => at < since || at > to || isSurvived(peer, at)) &&
+      history.faults.every((fault) => (fault.endedAt ?? to) < since || fault.at > to || isCrash(fault))
     )
   }
 

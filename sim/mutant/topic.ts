@@ -125,8 +125,8 @@ export const topicMutants: Mutant[] = [
   {
     name: 'save-every-other-acknowledgement',
     file: 'node/messaging/topic/named-cursor.ts',
-    find: '    this.#unsaved.add(feed)\n    this.#unshared.add(feed)\n    this.#shareSoon()',
-    replace: '    if (index % 2 === 0) this.#unsaved.add(feed)\n    this.#unshared.add(feed)\n    this.#shareSoon()',
+    find: '    this.#unsaved.add(feed)\n    this.#unshared.add(feed)\n    const confirmed',
+    replace: '    if (index % 2 === 0) this.#unsaved.add(feed)\n    this.#unshared.add(feed)\n    const confirmed',
     breaks: 'G2',
     why: 'an acknowledgement is saved only with the next one',
   },

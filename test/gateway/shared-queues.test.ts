@@ -113,20 +113,21 @@ test(
   slow,
 )
 
-test('an exchange passes the length of a queue, unless the publisher asks to be refused', async ({ use }) => {
-  const peer = await peerOf(use)
+test('an exchange respects the length limit of a queue, also if another peer has opened the queue', async ({ use }) => {
+  const [peer, other] = await meshOf(use, 2)
   const gateway = use(await startGateway({ peer }))
   const far = use(await connectPeer({ api: gateway.address, token: gateway.token }))
-  await peer.exchange('work', { type: 'fanout' })
-  const queue = peer.queue('jobs', { maxLength: 1, overflow: 'reject-publish' })
-  await queue.bind('work')
-  await (await peer.exchange('work')).publish('first', { refuseWhenFull: true })
-  for (const publisher of [peer, far]) {
+  const work = await peer.exchange('work', { type: 'fanout' })
+  const queues = ['classic', 'log'].map((engine) =>
+    peer.queue(engine, { engine, maxLength: 1, overflow: 'reject-publish' }),
+  )
+  for (const queue of queues) await queue.bind('work')
+  assert.is((await work.publish('taken')).queues, 2)
+  for (const publisher of [peer, far, other]) {
     const exchange = await publisher.exchange('work')
-    assert.is(await codeOf(exchange.publish('refused', { refuseWhenFull: true })), 'QueueTooLong')
-    await exchange.publish('taken')
+    assert.is(await exchange.publish('refused').catch(({ code }) => code), 'QueueTooLong')
   }
-  assert.is((await queue.stats()).records, 3)
+  for (const queue of queues) assert.is((await queue.stats()).records, 1)
 })
 
 test('a queue does not expire while a receiver waits', async ({ use }) => {

@@ -13,10 +13,12 @@ export const subjectLimits = {
   /** The readers that catch up for slow subscribers at the same time. Further subscribers take turns. */
   subjectReadersMax: 4,
   /**
-   * How far a subscriber that is not durable may fall behind. Beyond this, it misses the oldest messages. While a
+   * How far a subscriber that is not durable may fall behind. Beyond this, its subscription or connection ends. While a
    * member of the cluster is absent, this many bytes are also kept for subscribers that may have registered there.
    */
   subjectLagBytesMax: 1_024 * MiB,
+  /** How many replaced filters a filter keeps the waiting messages of. Beyond this, it takes all that match it. */
+  subjectReplacedMax: 4,
   /** The deduplication ids that a subscriber remembers. It drops a message that repeats one of them. */
   subjectDedupIdsMax: 100,
   /** The retried messages that a peer remembers for all subscribers of a namespace, at about 100 B of memory each. */

@@ -57,11 +57,6 @@ export interface RouteOptions extends SendOptions {
   route?: string
   /** If true, `publish` rejects with `NoRoute` when no queue receives the message. Default: false. */
   mandatory?: boolean
-  /**
-   * If true, a full queue with `overflow: 'reject-publish'` does not accept the message. `publish` then rejects with
-   * `QueueTooLong`, or with `PartlyPublished` if other queues accepted the message. Default: false.
-   */
-  refuseWhenFull?: boolean
   /** A `consistent-hash` exchange sends messages with the same key to the same queue. Default: the routing key. */
   key?: string
 }

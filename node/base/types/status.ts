@@ -114,8 +114,8 @@ export interface PeerStatus {
   neverAlone?: boolean
   /** How many records this peer has confirmed without a second copy since its start, in a cluster with other disks. */
   confirmedAlone?: number
-  /** How many records this peer has removed since its start before another replica had them. Missing if none. */
-  unsentRemoved?: number
+  /** How many records this peer has removed from topics since its start, because of a limit on age, size or memory. */
+  removedByRetention?: number
   /** Whether this peer runs with `production`. */
   production?: boolean
   /** Set while too few members are running for a confirmation. Says which members are missing, and what to do. */

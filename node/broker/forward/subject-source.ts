@@ -70,10 +70,10 @@ async function claim(parts: ForwardParts, cursor: SubjectCursor, sink: SubjectSi
     await parts.view.lookUp()
     const had = reading.filters()
     const wanted = cursor.filters(had)
-    for (const text of had) if (!wanted.some(({ filter }) => filter === text)) reading.delete(text)
     const isOwed = (text: string) =>
       cursor.retainedFor === 'all' || (cursor.retainedFor === 'new' && !had.includes(text))
     for (const filter of wanted) add({ filter: { ...filter, keepsAll: true }, retained: isOwed(filter.filter) })
+    for (const text of had) if (!wanted.some(({ filter }) => filter === text)) reading.delete(text)
     await session.save()
     return claimed
   } catch (error) {

@@ -27,6 +27,7 @@ export async function topicSource(
     onMessage: (message) => {
       if (!hasExpired(message.headers, scope.clock.now())) subscription.deliver(message, topicOf(message.name))
     },
+    onMissed: () => subscription.end('gone'),
   }
   const subscriber = await scope.subjects.subscribe(filters, sink, { retained })
   return {

@@ -32,6 +32,7 @@ import { everyPaced } from '../../storage/feed/paced.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
 import { BacklogCounts } from './backlog-count.ts'
+import { NeededRecords } from './cleanup/needed-records.ts'
 import { QueueCleanup } from './cleanup/queue-cleanup.ts'
 import { controlOf, controlPrefix, placeOf } from './control-topic.ts'
 import { Consumer } from './delivery/consumer.ts'
@@ -58,6 +59,7 @@ export class Groups {
   readonly backlogs: BacklogCounts
   readonly #parts: MemberParts
   readonly #members = new Map<TopicName, Member>()
+  readonly needed: NeededRecords
   readonly #overviews: Overviews
   readonly #compactions = new WeakMap<TopicLog, ControlLogCompaction>()
   readonly #timer: Timer
@@ -73,6 +75,7 @@ export class Groups {
     const { newLoadBudget } = this
     this.#parts = { ...parts, rivals: new Rivals(parts), admission: new Admission(parts.clock), newLoadBudget }
     this.#overviews = new Overviews(this.#parts, (control) => this.#members.get(control))
+    this.needed = new NeededRecords(this.#parts, this.#overviews)
     this.backlogs = new BacklogCounts(this.#parts, this.#overviews)
     const { presence, sync, pulses } = parts
     this.#offs = [

@@ -10,6 +10,7 @@ import { namespaceOf } from '../../base/wire/namespace.ts'
 import { headersOf, headersToResend } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
 import { type Codec, codecOf } from '../topic/codec.ts'
+import { Admissions } from './admissions.ts'
 import type { Destination } from './entries.ts'
 import { Rerouting } from './rerouting.ts'
 import type { RoutingOptions } from './routing.ts'
@@ -34,10 +35,12 @@ interface Message {
 export class Publishing {
   readonly #options: PublishingOptions
   readonly #rerouting: Rerouting
+  readonly #admissions: Admissions
 
   constructor(options: PublishingOptions) {
     this.#options = options
     this.#rerouting = new Rerouting(options.view)
+    this.#admissions = new Admissions(options.rules)
   }
 
   async publish(exchange: TopicName, codec: Codec, value: unknown, options: RouteOptions = {}): Promise<Routed> {
@@ -47,7 +50,7 @@ export class Publishing {
     const encoded = codec.encode(value)
     const mustHold = !heldSends.isFetching && heldSends.mustHold(options)
     // The application may reuse its buffer and its options while the message waits or is routed again.
-    const isKept = mustHold || view.isStrict || topics.gate.required.size > 0 || checked.refuseWhenFull
+    const isKept = mustHold || view.isStrict || topics.gate.required.size > 0
     if (!isKept) return this.#send({ exchange, bytes: encoded, options, checked })
     const bytes = new Uint8Array(encoded)
     const own = { ...options, headers: { ...options.headers } }
@@ -65,10 +68,9 @@ export class Publishing {
       await this.publish(name, codecOf('bytes'), value, { route, key, groupId: key, headers })
       return
     }
-    await this.#ifFits(name, letter, async () => {
-      if (intake.mustAdmit(name, undefined)) await intake.requireRoom(name, letter)
-      await this.#store(name, value, { key, headers: { ...headers, ...intake.headersFor(name, {}) } })
-    })
+    await this.#ifFits(name, letter, () =>
+      this.#store(name, value, { key, headers: { ...headers, ...intake.headersFor(name, {}) } }),
+    )
   }
 
   /** A message that does not fit the schema of one queue reaches none of its queues. */
@@ -132,8 +134,8 @@ export class Publishing {
 
   /** `before` has the sends of earlier routings. With it, the queues' schemas have not been checked yet. */
   #sendToAll({ exchange, bytes, options, checked }: Message, found: Reached, before?: readonly Sent[]): Sent[] {
-    const { topics, clock, temporary, subjectCopies } = this.#options
-    const { route, refuseWhenFull, sending } = checked
+    const { clock, temporary, subjectCopies } = this.#options
+    const { route, sending } = checked
     const { groupId, headers: given, confirm, timeoutMs, expiresMs, dedupId } = sending
     const common: Record<string, string> = given === undefined ? {} : headersToResend(given, options.priority)
     common[routingHeaders.exchange] = exchange
@@ -150,10 +152,7 @@ export class Publishing {
     const sent = Array.from(found.queues, (queue): Sent => {
       const all = { ...settings, headers: { ...common, ...intake.headersFor(queue, wishes) } }
       const letter = { value: bytes, headers: all.headers, key: groupId }
-      const store = () =>
-        refuseWhenFull
-          ? intake.requireRoom(queue, letter).then(() => this.#store(queue, bytes, all))
-          : this.#store(queue, bytes, all, { isForced: !topics.isFull(queue) })
+      const store = () => this.#store(queue, bytes, all)
       return { queue, copies: before ? this.#ifFits(queue, letter, store) : store() }
     })
     for (const copy of copies)
@@ -178,13 +177,10 @@ export class Publishing {
       : store()
   }
 
-  async #store(
-    queue: TopicName,
-    value: Uint8Array,
-    options: PublishOptions,
-    how = { isForced: false },
-  ): Promise<number> {
-    return (await this.#options.senderTo(queue).publishWith(value, options, how)).copies
+  #store(queue: TopicName, value: Uint8Array, options: PublishOptions): Promise<number> {
+    const letter = { value, key: options.key, headers: options.headers ?? {} }
+    const store = async (own: Uint8Array) => (await this.#options.senderTo(queue).publish(own, options)).copies
+    return this.#admissions.admit(queue, letter, store)
   }
 
   #requireExchange(exchange: TopicName): void {

@@ -77,15 +77,13 @@ export function checkBinding(type: ExchangeType, given: TypedBindOptions): Check
 
 export function checkRouteOptions(options: RouteOptions) {
   checkObject('options', options)
-  const { route = '', mandatory = false, refuseWhenFull = false, key = route, ...rest } = options
+  const { route = '', mandatory = false, key = route, ...rest } = options
   checkRoute(route)
   if (typeof mandatory !== 'boolean') throw invalidOption('mandatory', `is ${shown(mandatory)}: it takes true or false`)
-  if (typeof refuseWhenFull !== 'boolean')
-    throw invalidOption('refuseWhenFull', `is ${shown(refuseWhenFull)}: it takes true or false`)
   checkTexts({ key })
   // Allow `groupId` without requiring it, because the message may be routed to both FIFO queues and other queues.
   const sending = isEmpty(rest) ? unset : checkSendOptions(rest, rest.groupId !== undefined)
-  return { route, mandatory, refuseWhenFull, key, sending }
+  return { route, mandatory, key, sending }
 }
 
 /**

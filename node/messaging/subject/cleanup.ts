@@ -9,6 +9,7 @@ import type { SegmentRange, TopicLog } from '../../storage/store/topic-log.ts'
 import { openBatch } from '../topic/message.ts'
 import type { SubjectFilter } from './address.ts'
 import { filterOf } from './bindings.ts'
+import { type FilterStart, hasBegun } from './filter-start.ts'
 import { accepts, isExpired, SubjectMessage } from './message.ts'
 import { topicOf } from './parts.ts'
 import { hasPassed, type Position } from './position.ts'
@@ -50,9 +51,8 @@ export class MessageCleanup {
     const [last, isFull] = [log.segmentRanges().at(-1), placement.isFull(log.topic)]
     if ((last?.bytes ?? 0) >= limits.segmentBytesMin || (isFull && last?.offset !== last?.nextOffset))
       await log.endSegment()
-    if (!isFull) await this.#limitMemory(log)
     // Publishers are refused while the log is full, so the oldest segment is checked in every sweep.
-    else this.#resting.delete(log.startOffset)
+    if (isFull) this.#resting.delete(log.startOffset)
     const segments = this.#candidates(log)
     const resting = this.#resting
     this.#resting = new Map()
@@ -71,11 +71,12 @@ export class MessageCleanup {
       }
       const needed = await this.#neededIn(log, segment, needs)
       wasFreed = needed?.size === 0
-      if (wasFreed && segment.offset === log.startOffset)
-        await log.retain(placement.unsent.guard(log, { beforeOffset: segment.nextOffset }), clock.now())
+      const isRemovable = needed !== undefined && segment.nextOffset <= placement.unsent.firstOffset(log)
+      if (isRemovable) this.#space.onRemoving(segment.nextOffset)
+      if (isRemovable && wasFreed && segment.offset === log.startOffset)
+        await log.retain({ beforeOffset: segment.nextOffset }, clock.now())
       else {
-        const isSent = segment.nextOffset <= placement.unsent.firstOffset(log)
-        if (needed !== undefined && isSent) await log.thin(segment.offset, (offset) => !needed.has(offset))
+        if (isRemovable) await log.thin(segment.offset, (offset) => !needed.has(offset))
         wasFreed = false
         this.#resting.set(segment.offset, { sweeps: Math.min(2 * (rest?.sweeps ?? 1), restSweepsMax), skipped: 0 })
       }
@@ -104,18 +105,9 @@ export class MessageCleanup {
         isLagging ||= nextOffset > unread
         return true
       })
-    const reason = 'A subscriber of subjects is too slow. It misses the oldest messages, unless it is durable.'
+    const reason = 'A subscriber of subjects is too slow. Its subscription ends, unless it is durable.'
     if (isLagging) onLimit('subjectLagBytesMax', reason)()
     return segments
-  }
-
-  async #limitMemory(log: TopicLog): Promise<void> {
-    const { bytesMax, clock, onLimit, placement } = this.#space.parts
-    if (bytesMax === undefined || log.bytes <= bytesMax / 2) return
-    const reason =
-      'This in-memory peer is removing the oldest messages of subjects, even if they are unread. Start it with a data directory.'
-    const rule = placement.unsent.guard(log, { maxBytes: bytesMax / 2 })
-    if ((await log.retain(rule, clock.now())) > 0) onLimit('memoryShareMax', reason)()
   }
 
   /** Returns the offsets of the needed batches, or undefined if too much is needed for a rewrite to be worthwhile. */
@@ -142,7 +134,7 @@ export class MessageCleanup {
 
 /** The messages that the stored sessions need. */
 class Needs {
-  readonly #filters = new FilterIndex<SubjectFilter & { sent: Position | undefined; from?: Position | undefined }>()
+  readonly #filters = new FilterIndex<SubjectFilter & FilterStart & { sent: Position | undefined }>()
   readonly #held = new Set<string>()
   readonly #pending = new Set<string>()
   readonly #now: number
@@ -165,8 +157,8 @@ class Needs {
     const { feed, place, name } = message
     if (this.#held.size > 0 && this.#held.has(message.id)) return true
     if (this.#pending.size > 0 && this.#pending.has(message.headers[sendHeaders.dedup] ?? '')) return true
-    const isAhead = (each: { sent: Position | undefined; from?: Position | undefined }) =>
-      !hasPassed(each.sent, feed, place) && !hasPassed(each.from, feed, place)
+    const isAhead = (each: FilterStart & { sent: Position | undefined }) =>
+      !hasPassed(each.sent, feed, place) && hasBegun(each, message)
     const isWanted = this.#filters
       .match(name)
       .some((each) => isAhead(each) && isKeptFor(each, message) && accepts(each, message))

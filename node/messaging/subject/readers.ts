@@ -10,6 +10,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { SubjectFilter } from './address.ts'
+import { takeOver } from './filter-start.ts'
 import { LogFollower, Pace, readSlice, type Slice } from './follower.ts'
 import { SubjectMessage } from './message.ts'
 import { endOf, merged, type Position, placeOf } from './position.ts'
@@ -103,6 +104,11 @@ export class Readers {
     return oldest
   }
 
+  onRemoving(offset: number): void {
+    for (const subscriber of this.#all)
+      if (!this.isLive(subscriber) && subscriber.offset < offset) subscriber.onMissed()
+  }
+
   isLive(subscriber: Subscriber): boolean {
     return subscriber.reader === this.#live
   }
@@ -116,16 +122,20 @@ export class Readers {
   setFilter(subscriber: Subscriber, key: string, filter: SubjectFilter): void {
     const known = subscriber.interests.get(key)
     const from = known !== undefined ? known.from : this.isLive(subscriber) ? undefined : this.position
-    this.deleteFilter(subscriber, key)
-    const interest = { ...filter, subscriber, from }
+    if (known !== undefined) subscriber.reader?.filters.delete(known.filter, known)
+    const interest = { ...filter, subscriber, from, replaced: known?.replaced }
     subscriber.interests.set(key, interest)
     subscriber.reader?.filters.add(filter.filter, interest)
   }
 
+  /** The waiting messages of the filter stay for the subscriber if another of its filters matches them. */
   deleteFilter(subscriber: Subscriber, key: string): boolean {
     const known = subscriber.interests.get(key)
-    if (known !== undefined) subscriber.reader?.filters.delete(known.filter, known)
-    return subscriber.interests.delete(key)
+    if (known === undefined) return false
+    subscriber.reader?.filters.delete(known.filter, known)
+    subscriber.interests.delete(key)
+    if (!this.isLive(subscriber)) for (const other of subscriber.interests.values()) takeOver(other, known)
+    return true
   }
 
   resume(subscriber: Subscriber): void {

@@ -8,6 +8,7 @@ import type { Clock } from '../../base/ports.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { SubjectFilter } from './address.ts'
 import { filterOf } from './bindings.ts'
+import { type FilterStart, hasBegun } from './filter-start.ts'
 import { Pace, readSlice, type Slice } from './follower.ts'
 import { accepts, isExpired, SubjectMessage } from './message.ts'
 import { hasPassed, offsetOf, type Position } from './position.ts'
@@ -24,7 +25,7 @@ export interface SessionBacklog {
   expiresAt: number
 }
 
-type Interest = SubjectFilter & { backlog: SessionBacklog; sent?: Position | undefined; from?: Position | undefined }
+type Interest = SubjectFilter & FilterStart & { backlog: SessionBacklog; sent?: Position | undefined }
 
 /** Counting again after an expiry reads all waiting messages, so it happens at most this often. */
 const recountMs = 60_000
@@ -59,7 +60,7 @@ export class SessionBacklogs {
       const fresh = { waiting: 0, oldestAt: undefined, countedTo, expiresAt: Number.POSITIVE_INFINITY }
       const backlog = known !== undefined && now < known.expiresAt ? { ...known } : fresh
       counted.set(row, backlog)
-      for (const filter of stored) filters.add(filter.filter, { ...filterOf(filter), from: filter.from, sent, backlog })
+      for (const filter of stored) filters.add(filter.filter, { ...filterOf(filter), sent, backlog })
       if (stored.length > 0) offset = Math.min(offset, backlog.countedTo)
     }
     const pace = new Pace(this.#clock)
@@ -81,7 +82,7 @@ function add(slice: Slice, filters: FilterIndex<Interest>, { end, now }: { end: 
     const wants = (each: Interest) =>
       slice.offset + at >= each.backlog.countedTo &&
       !hasPassed(each.sent, feed, place) &&
-      !hasPassed(each.from, feed, place) &&
+      hasBegun(each, message) &&
       isKeptFor(each, message) &&
       accepts(each, message)
     const wanting = filters.match(message.name).filter(wants)

@@ -57,7 +57,7 @@ export class SessionReading {
     subscriber.progress = this.#progress
     subscriber.seen = structuredClone(resumed?.seen)
     for (const { owesRetained, ...stored } of resumed?.filters ?? []) {
-      const interest = { ...filterOf(stored), subscriber, from: stored.from }
+      const interest = { ...filterOf(stored), subscriber }
       subscriber.interests.set(stored.filter, interest)
       this.#filtersBytes += bytesOf(interest)
       if (owesRetained) this.subscription.set(stored.filter, interest, retained)
@@ -133,13 +133,14 @@ export class SessionReading {
     const { subscriber } = this.subscription
     if (this.#readers.isLive(subscriber)) {
       this.#progress.sent = { ...merged(this.#readers.log, this.#progress.sent, this.#readers.position) }
-      for (const interest of subscriber.interests.values()) interest.from = undefined
+      for (const interest of subscriber.interests.values())
+        Object.assign(interest, { from: undefined, replaced: undefined })
     }
     const filters = Array.from(
       subscriber.interests.values(),
-      ({ filter, selector, notFrom, qos, keepsAll, tag, from }) => {
+      ({ filter, selector, notFrom, qos, keepsAll, tag, from, replaced }) => {
         const owesRetained = (qos !== 0 && this.subscription.owesRetained(filter)) || undefined
-        return { filter, selector: selector?.text, notFrom, qos, keepsAll, tag, from, owesRetained }
+        return { filter, selector: selector?.text, notFrom, qos, keepsAll, tag, from, replaced, owesRetained }
       },
     )
     const [from] = this.#pending?.values() ?? []

@@ -37,7 +37,7 @@ const storedWill = z.object({
 export type Will = z.infer<typeof storedWill>
 
 const storedSession = z.object({
-  /** The user who last connected. Missing before version 0.4.0. */
+  /** The user who last connected. */
   user: z.string().optional(),
   namespace: z.string(),
   /** The peer that has the client's connection. Absent while the client is offline. */
@@ -59,6 +59,7 @@ const storedSession = z.object({
         qos,
         tag: z.number().optional(),
         from: position.optional(),
+        replaced: z.array(z.object({ filter: z.string(), from: position.optional() })).optional(),
         /** Set until all retained values of the filter have been delivered. */
         keepsAll: z.boolean().optional(),
         owesRetained: z.boolean().optional(),

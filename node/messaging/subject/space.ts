@@ -91,6 +91,11 @@ export class Space {
     return this.#messages.value?.readers.oldestOffset ?? Number.POSITIVE_INFINITY
   }
 
+  /** Call this before removing messages below the offset that a subscriber may not have read. */
+  onRemoving(offset: number): void {
+    this.#messages.value?.readers.onRemoving(offset)
+  }
+
   get retainedCount(): number {
     return this.#retained.value?.values.size ?? 0
   }

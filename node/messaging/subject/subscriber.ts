@@ -2,8 +2,9 @@
 import { sendHeaders } from '../../base/message/headers.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import type { SubjectFilter } from './address.ts'
+import { type FilterStart, hasBegun } from './filter-start.ts'
 import { accepts, isExpired, qosOf, type SubjectMessage } from './message.ts'
-import { hasPassed, type Position } from './position.ts'
+import { hasPassed } from './position.ts'
 import type { Reader } from './readers.ts'
 import type { Retries } from './retries.ts'
 import { addSeen, type Seen } from './seen.ts'
@@ -13,13 +14,13 @@ export interface SubjectSink {
   hasRoom(): boolean
   /** Passes a message to the client, with the filters that it matched. Must not throw. */
   onMessage(message: SubjectMessage, matched: readonly SubjectFilter[]): void
+  /** Called if the subscriber is so far behind that it loses messages. The sink must then tell its client, and end. */
+  onMissed?(): void
 }
 
 /** A filter of one subscriber. */
-export interface Interest extends SubjectFilter {
+export interface Interest extends SubjectFilter, FilterStart {
   readonly subscriber: Subscriber
-  /** The filter does not apply to the messages before this position, which were published before it was added. */
-  from: Position | undefined
 }
 
 /** The progress of a durable subscriber. */
@@ -54,6 +55,10 @@ export class Subscriber {
     this.#retries = retries
   }
 
+  onMissed(): void {
+    if (this.interests.size > 0) this.#sink.onMissed?.()
+  }
+
   /** Delivers the message if the subscriber wants it. Returns false if the subscriber wants it but has no room. */
   offer(message: SubjectMessage, candidates: Interest[], now: number): boolean {
     if (message.offset < this.offset) return true
@@ -63,8 +68,7 @@ export class Subscriber {
     if (!isAwaited && hasPassed(progress?.sent, feed, place)) return true
     const wasOffline = message.offset < (progress?.resumedAt ?? 0)
     const matched = candidates.filter(
-      (each) =>
-        !hasPassed(each.from, feed, place) && (!wasOffline || isKeptFor(each, message)) && accepts(each, message),
+      (each) => hasBegun(each, message) && (!wasOffline || isKeptFor(each, message)) && accepts(each, message),
     )
     if (matched.length === 0 || isExpired(headers, now) || !this.#mayRead(message.name)) return true
     if (!this.#sink.hasRoom()) return false

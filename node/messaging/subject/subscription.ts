@@ -35,7 +35,7 @@ export class SubjectSubscription {
     const hasRoom = () => this.#runs === undefined && sink.hasRoom()
     this.subscriber = new Subscriber(
       offset,
-      { hasRoom, onMessage: (...delivery) => sink.onMessage(...delivery) },
+      { hasRoom, onMessage: (...delivery) => sink.onMessage(...delivery), onMissed: () => sink.onMissed?.() },
       mayRead,
       readers.retries,
     )

@@ -1,7 +1,7 @@
 /** Scans a log for compaction. Finds the records that must be kept, and how much space removing the rest would save. */
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
-import type { CodecName, FeedId, PeerId } from '../../base/types.ts'
+import type { CodecName, FeedId } from '../../base/types.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
 import type { RetentionRule, StoredBatch, TopicLog } from '../../storage/store/topic-log.ts'
 import { originalOf } from './compaction-copy.ts'
@@ -17,8 +17,8 @@ export interface ScanOptions {
   codec: CodecName
   /** The retention rule for records without a key. */
   rule: RetentionRule
-  /** The records that wait for their first copy on another replica. */
-  unsent: { author: PeerId; from: number; areKept: boolean }
+  /** The rule removes no record from this offset on. */
+  keepFrom: number
   /** The topic's deletion time in ms. Records up to this time count as deleted. */
   deletedAt: number
   /** No tombstone expires before this time. */
@@ -30,15 +30,13 @@ export interface ScanOptions {
 export interface Scan extends CompactionPlan {
   /** The offsets of the records that must be kept. */
   live: readonly number[]
-  /** The offsets of the unsent records that have expired under the retention rule. */
-  unsent: readonly number[]
   /** The time at which the next live record expires. */
   expiresAt: number
 }
 
 /** How long a tombstone (a record that removes its key) is kept at least. */
 const removalMs = 86_400_000
-const unsentRecheckMs = 600_000
+const keptRecheckMs = 600_000
 const never = Number.POSITIVE_INFINITY
 
 /** Resolves with `damaged` if the log is damaged, since that part may hold newer records and may still be repaired. */
@@ -46,7 +44,6 @@ export async function scanLog(log: TopicLog, options: ScanOptions): Promise<Scan
   const { clock, now, end } = options
   const live = new LiveRecords()
   const batches: ScannedBatch[] = []
-  const unsent: number[] = []
   let bytesBefore = 0
   for (let offset = log.startOffset; offset < end; ) {
     await clock.breathe()
@@ -65,10 +62,7 @@ export async function scanLog(log: TopicLog, options: ScanOptions): Promise<Scan
             ? Math.max(place.time + removalMs, options.removalsUntil)
             : never
         const expiry = keylessExpiry(log, place, bytesBefore, options.rule)
-        if (expiry > now || head.author !== options.unsent.author || place.offset < options.unsent.from) return expiry
-        if (options.unsent.areKept) return now + unsentRecheckMs
-        unsent.push(place.offset)
-        return expiry
+        return expiry > now || place.offset < options.keepFrom ? expiry : now + keptRecheckMs
       }
       live.take(key, place, expiresAt)
     }
@@ -79,7 +73,7 @@ export async function scanLog(log: TopicLog, options: ScanOptions): Promise<Scan
     offset = at.nextOffset
   }
   const offsets = live.offsets(now)
-  return { ...planOf(batches, offsets), live: offsets, unsent, expiresAt: live.nextExpiry(now) }
+  return { ...planOf(batches, offsets), live: offsets, expiresAt: live.nextExpiry(now) }
 }
 
 function placeOf(

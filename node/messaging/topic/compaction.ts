@@ -23,7 +23,7 @@ import type { TopicsOptions } from './topics.ts'
 
 export interface CompactionOptions
   extends Pick<TopicsOptions, 'me' | 'members' | 'clock' | 'state' | 'onLimit' | 'syncEveryMs'> {
-  placement: Pick<ReplicaPlacement, 'held' | 'keepersOf' | 'unsent'>
+  placement: Pick<ReplicaPlacement, 'held' | 'keepersOf' | 'unsent' | 'retention'>
   presence: Pick<Presence, 'self' | 'keepersOf'>
   registry: Pick<TopicRegistry, 'settings' | 'deletedAt' | 'isDeleted' | 'safeCopies' | 'addSafeCopies'>
   /** Publishes a record, and resolves when `confirm` other peers have it on disk. */
@@ -112,7 +112,6 @@ export class Compaction {
     if (scan.free > log.startOffset) {
       const rule = { beforeOffset: scan.free, segmentBytesMax: compactSegmentBytes(log) }
       await log.retain(rule, this.#options.clock.now())
-      this.#options.placement.unsent.count(log.topic, scan.unsent.filter((offset) => offset < log.startOffset).length)
       watched.bytes = log.bytes
     }
     const needsCopies = scan.copyUpTo > scan.free && !this.#isSmall(log, watched)
@@ -159,7 +158,7 @@ export class Compaction {
   }
 
   async #scan(log: TopicLog, watched: Watched, codec: CodecName): Promise<Scan | undefined> {
-    const { me, clock, registry, presence, placement, onLimit } = this.#options
+    const { clock, registry, presence, placement, onLimit } = this.#options
     const { topic } = log
     const { maxAgeMs, maxBytes } = presence.self()
     const scan = await scanLog(log, {
@@ -169,7 +168,7 @@ export class Compaction {
       codec,
       removalsUntil: this.#removalsUntil,
       rule: stricter({ ...(maxAgeMs && { maxAgeMs }), ...(maxBytes && { maxBytes }) }, registry.settings(topic)),
-      unsent: { author: me, from: placement.unsent.firstOffset(log), areKept: placement.unsent.areKept },
+      keepFrom: placement.retention.keepFrom(log),
       deletedAt: registry.deletedAt(topic),
       safeCopies: registry.safeCopies(topic),
     })

@@ -85,11 +85,7 @@ export class CursorLogReader {
     } finally {
       // Pass the merged states together. Another peer's start position without its acknowledgements would cause records
       // to be redelivered.
-      await Promise.all(
-        [...cursors].map(([name, cursor]) =>
-          this.#followers.get(name)?.(cursor.parts(undefined, Number.POSITIVE_INFINITY)),
-        ),
-      )
+      await Promise.all([...cursors].map(([name, cursor]) => this.#followers.get(name)?.(cursor.parts())))
     }
   }
 

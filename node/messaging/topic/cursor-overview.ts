@@ -24,9 +24,23 @@ export async function subscriptionsOf(
   withAges = false,
 ): Promise<SubscriptionSummary[]> {
   const { placement, topics } = parts
+  const cursors = await cursorsOf(topic, parts)
+  if (cursors.size === 0) return []
+  const records = placement.isCarried(topic) ? await placement.openLog(topic) : undefined
+  const summaries: SubscriptionSummary[] = []
+  for (const [name, cursor] of cursors) {
+    const { lag, oldestAt } = (records && (await lagOf(cursor, records, topics.latestBy))) ?? {}
+    summaries.push({ name, lag, ...(withAges && { oldestAt }) })
+  }
+  return summaries.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** Returns the shared cursors of the topic's subscriptions, by name. Rejects with `ReadTimeout`. */
+export async function cursorsOf(topic: TopicName, parts: Parts): Promise<Map<string, Cursor>> {
+  const { placement, topics } = parts
   const control = controlTopicOf(topic)
-  if (!placement.known().has(control)) return []
   const cursors = new Map<string, Cursor>()
+  if (!placement.known().has(control)) return cursors
   const wasCarried = placement.isCarried(control)
   const log = await placement.carry(control, 'subscribed')
   try {
@@ -36,13 +50,7 @@ export async function subscriptionsOf(
   } finally {
     placement.drop(control, 'subscribed')
   }
-  const records = placement.isCarried(topic) ? await placement.openLog(topic) : undefined
-  const summaries: SubscriptionSummary[] = []
-  for (const [name, cursor] of cursors) {
-    const { lag, oldestAt } = (records && (await lagOf(cursor, records, topics.latestBy))) ?? {}
-    summaries.push({ name, lag, ...(withAges && { oldestAt }) })
-  }
-  return summaries.sort((a, b) => (a.name < b.name ? -1 : 1))
+  return cursors
 }
 
 async function readCursors(
@@ -72,7 +80,7 @@ async function lagOf(
   let lag = 0
   let oldestAt: number | undefined
   for (const [feed, range] of log.feeds) {
-    const acks = cursor.state([feed], Number.POSITIVE_INFINITY).feeds[feed]
+    const acks = cursor.state([feed]).feeds[feed]
     if (acks !== undefined && acks.low >= range.nextIndex) continue
     const first = await firstWanted(cursor, log, feed, range, latestBy)
     if (first === undefined) continue

@@ -12,8 +12,8 @@ import { countDone, type DoneRanges, isDone, markAll, markDone } from './done-ra
 
 /** The maximum number of feeds in one shared cursor record, which keeps it well below the record size limit. */
 const feedsPerRecord = 1_000
-/** At most this many ranges per feed are shared. Another peer may redeliver the records in any further ranges. */
-const sharedRanges = 100
+/** A record ends once it has this many ranges, for the same reason. */
+const rangesPerRecord = 10_000
 /**
  * A cursor keeps at most this many starts, preferring the earliest. It has several starts only if peers opened the same
  * subscription without knowing of each other. The value is a guess.
@@ -162,7 +162,7 @@ export class Cursor {
     return gone
   }
 
-  state(feeds: Iterable<FeedId> = this.feeds(), rangesMax = sharedRanges): CursorState {
+  state(feeds: Iterable<FeedId> = this.feeds()): CursorState {
     const all = Object.keys(this.starts)
     const begun = Math.min(...all.map(Number))
     const state: CursorState = { begun, since: this.starts[begun] ?? 0, feeds: {} }
@@ -171,7 +171,7 @@ export class Cursor {
       const acks = this.#feeds?.get(feed)
       if (acks === undefined) continue
       const { low, ranges, skips } = acks
-      const told: FeedAcks = { low, ranges: ranges.slice(0, rangesMax), skip: skips[begun] ?? 0 }
+      const told: FeedAcks = { low, ranges: ranges.slice(), skip: skips[begun] ?? 0 }
       if (all.length > 1) told.skips = Object.fromEntries(all.map((each) => [each, skips[each] ?? 0]))
       state.feeds[feed] = told
     }
@@ -179,9 +179,19 @@ export class Cursor {
   }
 
   /** Yields the state in parts that each fit into one record. Yields at least one part, so the starts are included. */
-  *parts(feeds: readonly FeedId[] = [...this.feeds()], rangesMax?: number): Generator<CursorState> {
-    for (let at = 0; at === 0 || at < feeds.length; at += feedsPerRecord)
-      yield this.state(feeds.slice(at, at + feedsPerRecord), rangesMax)
+  *parts(feeds: readonly FeedId[] = [...this.feeds()]): Generator<CursorState> {
+    let part: FeedId[] = []
+    let ranges = 0
+    for (const feed of feeds) {
+      if (part.length === feedsPerRecord || ranges >= rangesPerRecord) {
+        yield this.state(part)
+        part = []
+        ranges = 0
+      }
+      part.push(feed)
+      ranges += this.#feeds?.get(feed)?.ranges.length ?? 0
+    }
+    yield this.state(part)
   }
 
   #acksOf(feed: FeedId): KnownAcks {

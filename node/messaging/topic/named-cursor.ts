@@ -7,7 +7,7 @@ import { Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb, Timer } from '../../base/ports.ts'
-import { diskErrors, operatingErrors } from '../../base/tasks.ts'
+import { awaitedElsewhere, diskErrors, expecting, operatingErrors } from '../../base/tasks.ts'
 import type { FeedId, TopicName } from '../../base/types.ts'
 import { bisect } from '../../base/wire/bisect.ts'
 import { jsonOf } from '../../base/wire/json.ts'
@@ -23,8 +23,10 @@ export interface NamedCursorOptions {
   clock: Clock
   /** Returns when the subscription was deleted, in ms. Cursors saved or shared up to that time are ignored. */
   deletedAt?: () => number
-  /** Publishes the state. Resolves on confirmation or on timeout. Rejects if this peer could not store it. */
-  share(name: string, state: CursorState): Promise<void>
+  /** Publishes the state. With `confirmed`, it rejects like a publish. Otherwise it waits only briefly for copies. */
+  share(name: string, state: CursorState, until: 'confirmed' | 'sent'): Promise<void>
+  /** False in a cluster of one, where an acknowledgement needs only the state database. */
+  needsCopy(): boolean
   onFailed(error: unknown): void
   isOver(): boolean
 }
@@ -66,11 +68,16 @@ export class NamedCursor {
   readonly #unsaved = new Set<FeedId>()
   readonly #unshared = new Set<FeedId>()
   readonly #saves = new Serial()
+  readonly #shares = new Serial()
+  /** The latest writes, and the promise that their acknowledgements have in common. */
+  #confirming: { saved: Promise<void>; shared: Promise<void>; both: Promise<void> } | undefined
   #shareTimer: Timer | undefined
   #controlLog: CursorLogReader | undefined
   #isClosed = false
   #isDiscarded = false
   #hasShareFailed = false
+  /** Whether the state database may have the key that marks unshared acknowledgements. */
+  #mayBeMarked = true
   #following = Promise.resolve()
   readonly #waiting = new Map<FeedId, WaitingAck[]>()
   #acked = 0
@@ -132,7 +139,7 @@ export class NamedCursor {
     )
     const shared = new Cursor()
     shared.starts = {}
-    await this.#merge(history?.parts(undefined, Number.POSITIVE_INFINITY) ?? [], findFeeds, shared)
+    await this.#merge(history?.parts() ?? [], findFeeds, shared)
     await this.#shareMissing(shared)
     return history !== undefined
   }
@@ -156,8 +163,8 @@ export class NamedCursor {
   }
 
   /**
-   * Acknowledges a record, and resolves when that is saved. If the cursor has too many gaps (`ackRangesMax`), saving
-   * waits until older records are acknowledged.
+   * Acknowledges a record, and resolves when that is saved and confirmed like a publish. If the cursor has too many
+   * gaps (`ackRangesMax`), saving waits until older records are acknowledged.
    */
   ack(feed: FeedId, index: number): Promise<void> {
     if (!this.cursor.done(feed, index, index + 1)) {
@@ -166,11 +173,25 @@ export class NamedCursor {
     this.#acked++
     this.#unsaved.add(feed)
     this.#unshared.add(feed)
-    this.#shareSoon()
+    const confirmed = this.#confirm()
+    this.#ackWaiting(feed, confirmed)
+    return confirmed
+  }
+
+  #confirm(): Promise<void> {
     const saved = this.save()
-    this.#ackWaiting(feed, saved)
-    // After `close`, share at once, because the next subscription with this name, on any peer, resumes from this state.
-    return this.#isClosed ? saved.then(() => this.#share()) : saved
+    // After `close`, share at once, because the next subscription with this name resumes from this state.
+    if (!this.#isClosed && !this.#options.needsCopy()) {
+      this.#shareSoon()
+      return saved
+    }
+    const shared = this.#shares.share(() => this.#shareChanges('confirmed'))
+    if (this.#confirming?.saved === saved && this.#confirming.shared === shared) return this.#confirming.both
+    const both = Promise.all([saved, shared]).then(() => undefined)
+    // An application that does not await its acknowledgements must not end because another peer is away.
+    both.catch(awaitedElsewhere)
+    this.#confirming = { saved, shared, both }
+    return both
   }
 
   /** The number of acknowledgements so far if any acknowledgement is deferred, and undefined otherwise. */
@@ -223,7 +244,7 @@ export class NamedCursor {
     this.#controlLog?.leave(this.name)
     await this.#following
     if (this.#unsaved.size > 0) await this.save()
-    if (this.#shareTimer !== undefined) await this.#share()
+    if (this.#shareTimer !== undefined || this.#confirming !== undefined) await this.#share()
     for (const ack of [...this.#waiting.values()].flat()) ack.reject(closedEarly())
     this.#waiting.clear()
   }
@@ -242,7 +263,7 @@ export class NamedCursor {
   /** Saves the start position before the first delivery. Does nothing if the subscription already started elsewhere. */
   async begin(start: Cursor): Promise<void> {
     if (Object.keys(this.cursor.starts).length > 0) return
-    this.cursor.merge(start.state(undefined, Number.POSITIVE_INFINITY))
+    this.cursor.merge(start.state())
     for (const feed of this.cursor.feeds()) {
       this.#unsaved.add(feed)
       this.#unshared.add(feed)
@@ -262,7 +283,12 @@ export class NamedCursor {
 
   readonly #shareNow = (): void => this.#options.clock.tasks.run('share a cursor', this.#share())
 
-  async #share(): Promise<void> {
+  /** Does not wait for an earlier share, which may be waiting for a peer that is away. */
+  #share(): Promise<void> {
+    return this.#shareChanges('sent').catch(this.#options.clock.tasks.reporting('share a cursor', operatingErrors))
+  }
+
+  async #shareChanges(until: 'confirmed' | 'sent'): Promise<void> {
     this.#shareTimer?.cancel()
     this.#shareTimer = undefined
     if (this.#isDiscarded) return
@@ -271,13 +297,16 @@ export class NamedCursor {
     this.#hasShareFailed = false
     const { name, share, db } = this.#options
     try {
-      await Promise.all([...this.cursor.parts(feeds)].map((state) => share(name, state)))
-      if (this.#unshared.size === 0) await db.del(this.#unsharedKey())
+      await Promise.all([...this.cursor.parts(feeds)].map((state) => share(name, state, until)))
     } catch (error) {
-      this.#options.clock.tasks.report('share a cursor', error, operatingErrors)
       this.#hasShareFailed = true
       for (const feed of feeds) this.#unshared.add(feed)
+      throw error
     }
+    if (this.#unshared.size > 0 || !this.#mayBeMarked) return
+    this.#mayBeMarked = false
+    // A mark that stays only makes the next run share the cursor again.
+    await db.del(this.#unsharedKey()).catch(expecting(...diskErrors))
   }
 
   async #write(feeds: FeedId[]): Promise<void> {
@@ -288,6 +317,7 @@ export class NamedCursor {
       const changes = feeds.slice(at, at + feedsPerWrite).map((feed) => this.#entryOf(feed))
       if (at + feedsPerWrite >= feeds.length) {
         changes.push(this.#entryOf())
+        this.#mayBeMarked ||= this.#unshared.size > 0
         if (this.#unshared.size > 0) changes.push({ type: 'put', key: this.#unsharedKey(), value: Buffer.alloc(0) })
       }
       await db.batch(changes).catch((cause) => {
@@ -300,7 +330,7 @@ export class NamedCursor {
 
   #entryOf(feed?: FeedId) {
     const key = `${this.#prefix()}${feed ?? ''}`
-    const state = this.cursor.state(feed === undefined ? [] : [feed], Number.POSITIVE_INFINITY)
+    const state = this.cursor.state(feed === undefined ? [] : [feed])
     if (feed !== undefined && state.feeds[feed] === undefined) return { type: 'del' as const, key }
     const entry = feed === undefined ? { ...state, cursorSince: this.#since } : state
     return { type: 'put' as const, key, value: Buffer.from(JSON.stringify(entry)) }
@@ -340,7 +370,7 @@ export class NamedCursor {
   }
 }
 
-/** Reads the cursor's creation time from its main entry. Returns 0 for entries from versions without deletion. */
+/** Reads the cursor's creation time from its main entry. Returns 0 if the entry has none. */
 function sinceIn(entry: Uint8Array): number {
   return Number(jsonOf<{ cursorSince?: number }>(entry)?.cursorSince ?? 0)
 }

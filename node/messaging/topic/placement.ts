@@ -17,7 +17,7 @@ import type { Store } from '../../storage/store/store.ts'
 import type { RetentionRule, TopicLog } from '../../storage/store/topic-log.ts'
 import { type Candidates, Keepers, requestRankMax } from './keepers.ts'
 import { forgetOpened } from './message.ts'
-import { Retention, type RetentionOptions } from './retention.ts'
+import { type Fullness, Retention, type RetentionOptions } from './retention.ts'
 import type { OnLimit } from './stall-alerts.ts'
 import { Unsent, type UnsentOptions } from './unsent.ts'
 import type { ZoneCopy } from './zone-copy.ts'
@@ -25,8 +25,8 @@ import type { ZoneCopy } from './zone-copy.ts'
 export type CarryReason = TopicStatus['because'][number]
 
 export interface ReplicaPlacementOptions
-  extends Pick<RetentionOptions, 'isRefusing' | 'onFull' | 'damage'>,
-    Pick<UnsentOptions, 'me' | 'sync' | 'members' | 'clock' | 'neverDrop' | 'joining' | 'onUnsentRemoved'> {
+  extends Pick<RetentionOptions, 'neverDrop' | 'isSpared' | 'onFull' | 'neededFrom' | 'unreadFrom' | 'damage'>,
+    Pick<UnsentOptions, 'me' | 'sync' | 'members' | 'clock' | 'joining'> {
   store: Store
   presence: Presence
   friends: Friends
@@ -74,10 +74,10 @@ const offsetsPrefix = 'offsets/'
 export class ReplicaPlacement {
   readonly zoneCopy: ZoneCopy
   readonly unsent: Unsent
+  readonly retention: Retention
   readonly #tasks: Tasks
   readonly #options: ReplicaPlacementOptions
   readonly #keepers: Keepers
-  readonly #retention: Retention
   readonly #held = new Map<TopicName, HeldTopic>()
   readonly #opening = new Map<TopicName, Promise<HeldTopic>>()
   readonly #removing = new Map<TopicName, Promise<void>>()
@@ -96,7 +96,7 @@ export class ReplicaPlacement {
     this.#options = options
     this.#tasks = options.clock.tasks
     this.zoneCopy = options.zoneCopy
-    const { clock, store, presence, registry, onLimit } = options
+    const { clock, store, presence, registry } = options
     this.#keepers = new Keepers({
       ...options,
       settings: (topic) => registry.settings(topic),
@@ -108,18 +108,15 @@ export class ReplicaPlacement {
       keepers: this.#keepers,
       logOf: (topic) => this.openedLog(topic),
     })
-    this.#retention = new Retention({
+    this.retention = new Retention({
+      ...options,
       unsent: this.unsent,
       rule: options.retention,
       settings: (topic) => registry.settings(topic),
-      damage: options.damage,
-      isRefusing: options.isRefusing,
-      onFull: options.onFull,
+      onMemory: (isOverfull) => store.space.setTight(isOverfull),
       totalBytesMax: options.bytesMax,
       logs: () => this.#logs(),
-      clock,
       state: store.state,
-      onLimit,
     })
     this.#timers = [
       everyPaced(clock, checkMs, () => this.#check()),
@@ -130,7 +127,7 @@ export class ReplicaPlacement {
 
   /** Opens all topics on disk. Carried topics are carried again, and the rest are only offered to friends. */
   async resume(db: StateDb): Promise<void> {
-    await this.#retention.resume()
+    await this.retention.resume()
     await this.unsent.resume()
     const marks = new Map<string, Uint8Array>()
     for await (const [key, mark] of db.iterator({ gte: carryPrefix, lt: `${carryPrefix}\uffff` }))
@@ -247,7 +244,7 @@ export class ReplicaPlacement {
       if (this.#withOffsets.delete(topic))
         await store.state.del(`${offsetsPrefix}${topic}`).catch(expecting(...diskErrors))
     }
-    await this.#retention.apply()
+    await this.retention.apply()
     this.#checkSoon()
   }
 
@@ -268,19 +265,17 @@ export class ReplicaPlacement {
     return Math.min(retention.maxBytes ?? Number.POSITIVE_INFINITY, bytesMax ?? Number.POSITIVE_INFINITY)
   }
 
-  /** See `Retention.isFull`. */
   isFull(topic: TopicName): boolean {
-    const log = this.#held.get(topic)?.log
-    return log !== undefined && this.#retention.isFull(log)
+    return this.fullnessOf(topic) !== undefined
   }
 
-  isFullOfUnsent(topic: TopicName): boolean {
+  fullnessOf(topic: TopicName): Fullness | undefined {
     const log = this.#held.get(topic)?.log
-    return log !== undefined && this.#retention.isFullOfUnsent(log)
+    return log && this.retention.fullnessOf(log)
   }
 
   sparedEnd(log: TopicLog): number {
-    return this.#retention.sparedEnd(log)
+    return this.retention.sparedEnd(log)
   }
 
   endOffset(topic: TopicName): number {
@@ -327,7 +322,7 @@ export class ReplicaPlacement {
         log.hideUpTo(this.#options.registry.deletedAt(topic))
         this.#held.set(topic, held)
         this.#opening.delete(topic)
-        this.#retention.watch(log)
+        this.retention.watch(log)
         if (!this.#closed) this.#options.sync.offer(log)
         return held
       })
@@ -412,7 +407,7 @@ export class ReplicaPlacement {
       else if (!held.log.isWriting) this.#remove(topic, held)
     }
     this.unsent.update(this.#logs())
-    this.#tasks.run('apply retention', this.#retention.apply())
+    this.#tasks.run('apply retention', this.retention.apply())
   }
 
   /**

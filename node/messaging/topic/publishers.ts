@@ -54,6 +54,15 @@ export class Publishers {
     })
   }
 
+  /** Resolves when the batches that this peer has written to the topic so far are confirmed. Rejects like a publish. */
+  async confirm(topic: TopicName, wait: ConfirmOptions): Promise<void> {
+    const { publisher, confirmations, copyRules } = this.of(topic)
+    const { tip } = publisher
+    if (tip === undefined) return
+    copyRules.seek(wait)
+    await confirmations.wait(tip.feed, tip.seq, wait)
+  }
+
   ownFeeds(topic: TopicName): OwnFeeds {
     const publishing = this.#publishers.get(topic)
     return { tip: publishing?.publisher.tip, begun: publishing?.begun ?? [] }

@@ -6,7 +6,7 @@
 import { Serial } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
-import { diskErrors, expecting } from '../../base/tasks.ts'
+import { diskErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { commitsTopic, isLogTopic, isOwn, isSummed, passingKindOf, schedulesTopic } from '../../base/wire/topic.ts'
 import type { StoredSettings } from '../../cluster/registry/topics.ts'
@@ -15,6 +15,9 @@ import { AgeClock } from './age-clock.ts'
 import type { OnLimit } from './stall-alerts.ts'
 import type { Unsent } from './unsent.ts'
 
+/** What has reached a limit of the peer: unacknowledged records, records without a second copy, or all records. */
+export type Fullness = 'unacknowledged' | 'unsent' | 'memory'
+
 export interface RetentionOptions {
   rule: RetentionRule
   unsent: Unsent
@@ -22,10 +25,18 @@ export interface RetentionOptions {
   damage?: { readonly lacksSettings: boolean } | undefined
   /** Returns the topic's cluster-wide settings. */
   settings(topic: TopicName): StoredSettings
-  /** Whether the topic stores a queue that refuses messages when it is full, and must therefore drop none. */
-  isRefusing?(topic: TopicName): boolean
-  /** Called every few seconds while such a queue is full. */
-  onFull?(topic: TopicName): void
+  /** Whether the peer's limits also spare what the groups and durable subscriptions of a topic need. */
+  neverDrop: boolean
+  /** Whether the topic stores a queue, or the messages of subjects. The peer's limits remove none of those. */
+  isSpared(topic: TopicName): boolean
+  /** Called every few seconds while such a topic is full. */
+  onFull(topic: TopicName): void
+  /** Returns the oldest offset that a group or a durable subscription needs, or undefined if that is not known yet. */
+  neededFrom(log: TopicLog): number | undefined
+  /** Returns the oldest offset that a subscription on this peer has yet to read, or infinity. */
+  unreadFrom(topic: TopicName, among: 'durable' | 'all'): number
+  /** Called regularly on a peer in memory. While `isOverfull`, the peer must store no records of other peers. */
+  onMemory(isOverfull: boolean): void
   totalBytesMax: number | undefined
   logs(): Iterable<TopicLog>
   clock: Clock
@@ -35,21 +46,26 @@ export interface RetentionOptions {
 
 /** The total size of all topics is checked whenever one topic has grown by this fraction of `totalBytesMax`. */
 const growthShare = 1 / 32
-/** Queues that must drop nothing leave a tenth of `totalBytesMax` to the topics. */
-const queuesShare = 0.9
+/** Senders are refused when the records that must stay take this share of `totalBytesMax`. */
+const keptShare = 0.9
+/** The senders of other peers go on. At these shares, subscriptions without a name end, and then replication does. */
+const unreadShareMax = 1.1
+const replicatedShareMax = 1.25
+/** The messages of a namespace's subjects have this share of `totalBytesMax`, on top of the topics and queues. */
+const subjectsShare = 0.5
 /** The maximum age of requests and replies, which are useless after a day. */
 const passingMaxAgeMs = 86_400_000
 
 export class Retention {
+  /** How many records of topics and queues this peer has removed for their age or size since its start. */
+  removed = 0
   readonly #options: RetentionOptions
   readonly #ageClock: AgeClock
   /** The time against which the age of records is measured, as of the last `apply`. */
   #ageNow: number
   #hasWarned = false
-  /** Whether queues that must drop nothing take more than their share of `totalBytesMax`. */
+  /** Whether the records that must stay take their whole share of `totalBytesMax`. */
   #isMemoryFull = false
-  /** The same for the unsent records that `neverDrop` keeps. */
-  #isMemoryFullOfUnsent = false
   readonly #passes = new Serial()
 
   constructor(options: RetentionOptions) {
@@ -62,37 +78,43 @@ export class Retention {
     return this.#ageClock.resume(this.#options.state)
   }
 
-  /** Whether the log must refuse messages, because a size limit of this peer is reached. */
-  isFull(log: TopicLog): boolean {
-    const { rule, isRefusing, totalBytesMax } = this.#options
-    // The messages of subjects have an allowance of their own. See `MessageCleanup`.
-    const lacksMemory =
-      totalBytesMax !== undefined && (isOwn(log.topic) ? log.bytes > totalBytesMax / 2 : this.#isMemoryFull)
-    const isAtLimit = lacksMemory || (rule.maxBytes !== undefined && log.bytes > rule.maxBytes)
-    return (isAtLimit && isRefusing?.(log.topic) === true) || this.isFullOfUnsent(log)
-  }
-
-  /** Whether a size limit is reached by records that must stay until another replica has them. */
-  isFullOfUnsent(log: TopicLog): boolean {
-    const { rule, unsent } = this.#options
+  /** Returns why the log must refuse messages, if records that must stay have reached a limit of this peer. */
+  fullnessOf(log: TopicLog): Fullness | undefined {
+    const { rule, isSpared, unsent, neverDrop, totalBytesMax = Number.POSITIVE_INFINITY } = this.#options
     const { maxBytes = Number.POSITIVE_INFINITY } = rule
-    if (!unsent.areKept || isOwn(log.topic)) return false
-    if (this.#isMemoryFullOfUnsent) return true
-    return log.bytes > maxBytes && !unsent.hasReplica(log.topic) && this.#keptBytes(log) > maxBytes
+    const { topic } = log
+    if (isOwn(topic) ? log.bytes > totalBytesMax * subjectsShare && isSpared(topic) : this.#isMemoryFull)
+      return 'memory'
+    if (log.bytes <= maxBytes) return undefined
+    if (isSpared(topic)) return 'unacknowledged'
+    if (isOwn(topic)) return undefined
+    if (!unsent.hasReplica(topic) && bytesFrom(log, unsent.firstOffset(log)) > maxBytes) return 'unsent'
+    const needed = neverDrop ? this.#neededFrom(log, 'durable') : undefined
+    return needed !== undefined && bytesFrom(log, needed) > maxBytes ? 'unacknowledged' : undefined
   }
 
-  #keptBytes(log: TopicLog): number {
-    const { unsent } = this.#options
-    const first = unsent.areKept ? unsent.firstOffset(log) : log.endOffset
-    return first < log.endOffset ? log.bytesFrom(first) : 0
-  }
-
-  /** Returns the offset before which the peer's limits would remove records, if the queue were not exempt from them. */
+  /** Returns the offset before which the peer's limits would remove records, if the topic were not spared. */
   sparedEnd(log: TopicLog): number {
-    const { rule, isRefusing } = this.#options
-    if (!isRefusing?.(log.topic)) return 0
-    const maxBytes = this.isFull(log) ? log.bytes / 2 : rule.maxBytes && rule.maxBytes * queuesShare
+    const { rule, isSpared } = this.#options
+    if (!isSpared(log.topic)) return 0
+    const maxBytes = this.fullnessOf(log) ? log.bytes / 2 : rule.maxBytes && rule.maxBytes * keptShare
     return log.removable({ ...rule, ...(maxBytes && { maxBytes }) }, this.#ageNow)
+  }
+
+  /** Returns the offset from which a topic's records stay, whatever its limits are. */
+  keepFrom(log: TopicLog): number {
+    const { unsent, neverDrop, settings } = this.#options
+    const unsentFrom = unsent.keepFrom(log)
+    if (!neverDrop || isOwn(log.topic)) return unsentFrom
+    // The topic's own retention is a rule of the user, and does not wait for readers.
+    const expiredTo = log.removable(stricter({}, settings(log.topic)), this.#ageNow)
+    return Math.min(unsentFrom, Math.max(expiredTo, this.#neededFrom(log, 'durable') ?? 0))
+  }
+
+  #neededFrom(log: TopicLog, among: 'durable' | 'all'): number | undefined {
+    const { neededFrom, unreadFrom } = this.#options
+    const needed = neededFrom(log)
+    return needed === undefined ? undefined : Math.min(needed, unreadFrom(log.topic, among))
   }
 
   #ruleOf(log: TopicLog): RetentionRule {
@@ -113,10 +135,10 @@ export class Retention {
     return { maxBytes: Math.min(limits.passingBytesMax, share), maxAgeMs: passingMaxAgeMs }
   }
 
-  /** A refusing queue frees its acknowledged messages by segments, so those must be small enough for the limit. */
+  /** A queue frees its acknowledged messages by segments, so those must be small enough for the limit. */
   #peerRuleOf(topic: TopicName): RetentionRule {
-    const { rule, isRefusing } = this.#options
-    if ((rule.maxAgeMs ?? rule.maxBytes) === undefined || !isRefusing?.(topic)) return rule
+    const { rule, isSpared } = this.#options
+    if ((rule.maxAgeMs ?? rule.maxBytes) === undefined || !isSpared(topic)) return rule
     return rule.maxBytes === undefined ? {} : { segmentBytesMax: Math.max(limits.segmentBytesMin, rule.maxBytes / 8) }
   }
 
@@ -134,7 +156,7 @@ export class Retention {
     if (rule.maxAgeMs !== undefined) clock.tasks.run('save the time', this.#ageClock.save(state))
     // Iterate over a copy, so that the pass ends even if topics are opened faster than it visits them.
     for (const log of [...logs()]) {
-      if (this.isFull(log) && this.#options.isRefusing?.(log.topic)) this.#options.onFull?.(log.topic)
+      if (this.fullnessOf(log) && this.#options.isSpared(log.topic)) this.#options.onFull(log.topic)
       const { maxAgeMs, maxBytes, maxRecords, segmentBytesMax } = this.#ruleOf(log)
       if ((maxAgeMs ?? maxBytes ?? maxRecords ?? segmentBytesMax) !== undefined || log.hasHidden)
         await this.#applyTo(log)
@@ -158,39 +180,68 @@ export class Retention {
   }
 
   async #applyTo(log: TopicLog): Promise<void> {
-    const { tasks } = this.#options.clock
-    const rule = this.#options.unsent.guard(log, this.#ruleOf(log))
-    await log.retain(rule, this.#ageNow).catch(tasks.reporting('apply retention', diskErrors))
+    const rule = this.#ruleOf(log)
+    // Asking for the readers' progress has a cost, so it waits until something could be removed.
+    const isDue = log.removable(rule, this.#ageNow) > log.startOffset
+    await this.#retain(log, { ...rule, keepFrom: isDue ? this.keepFrom(log) : log.startOffset })
   }
 
-  /** Removes the oldest records of the largest topics until all topics together fit into `totalBytesMax`. */
+  async #retain(log: TopicLog, rule: RetentionRule): Promise<void> {
+    const onRemove = (end: number) => {
+      if (!isOwn(log.topic) && !log.hasHidden) this.removed += end - log.startOffset
+    }
+    const onFailed = this.#options.clock.tasks.reporting('apply retention', diskErrors)
+    await log.retain({ ...rule, onRemove }, this.#ageNow).catch(onFailed)
+  }
+
+  /** Removes the records that every reader has passed, largest topic first, until all fit into `totalBytesMax`. */
   async #limitTotal(): Promise<void> {
-    const { totalBytesMax, logs, unsent } = this.#options
+    const { totalBytesMax, logs, isSpared, onMemory } = this.#options
     if (totalBytesMax === undefined) return
-    const largest = [...logs()].filter(({ topic }) => !isOwn(topic)).sort((a, b) => b.bytes - a.bytes)
-    let excess = largest.reduce((sum, { bytes }) => sum + bytes, -totalBytesMax)
-    const isNearLimit = excess > (queuesShare - 1) * totalBytesMax
-    const spared = new Set(largest.filter(({ topic }) => isNearLimit && this.#options.isRefusing?.(topic)))
-    this.#isMemoryFull = spared.values().reduce((sum, { bytes }) => sum + bytes, 0) > queuesShare * totalBytesMax
-    const kept = isNearLimit ? largest.reduce((sum, log) => sum + this.#keptBytes(log), 0) : 0
-    this.#isMemoryFullOfUnsent = kept > queuesShare * totalBytesMax
-    for (const log of largest) {
+    const all = [...logs()]
+    const largest = all.filter(({ topic }) => !isOwn(topic)).sort((a, b) => b.bytes - a.bytes)
+    const total = largest.reduce((sum, { bytes }) => sum + bytes, 0)
+    const among = total > unreadShareMax * totalBytesMax ? 'durable' : 'all'
+    // The readers' progress is asked for early, so that it is known when the limit is reached.
+    const starts = new Map(total > totalBytesMax / 2 ? largest.map((log) => [log, this.#keptInMemory(log, among)]) : [])
+    const kept = starts.entries().reduce((sum, [log, start = log.endOffset]) => sum + bytesFrom(log, start), 0)
+    this.#isMemoryFull = kept > keptShare * totalBytesMax
+    const bytesMax = replicatedShareMax * totalBytesMax
+    const hasOverfullSubjects = all.some(
+      ({ topic, bytes }) => isOwn(topic) && bytes > subjectsShare * bytesMax && isSpared(topic),
+    )
+    onMemory(kept > bytesMax || hasOverfullSubjects)
+    let excess = total - totalBytesMax
+    for (const [log, keepFrom = 0] of starts) {
       if (excess <= 0) return
-      if (spared.has(log)) continue
+      if (keepFrom <= log.startOffset) continue
       const before = log.bytes
-      await log.retain(unsent.guard(log, { maxBytes: before - excess }), this.#ageNow).catch(expecting(...diskErrors))
+      await this.#retain(log, { maxBytes: before - excess, keepFrom })
       excess -= before - log.bytes
       if (log.bytes < before) this.#warnOnce()
     }
+  }
+
+  /** Returns the offset from which the memory limit keeps a topic's records, or undefined if that is not known yet. */
+  #keptInMemory(log: TopicLog, among: 'durable' | 'all'): number | undefined {
+    const { isSpared, settings, unsent } = this.#options
+    // An old record of a compacted topic may be the current value of its key.
+    if (isSpared(log.topic) || settings(log.topic).compact) return log.startOffset
+    const needed = this.#neededFrom(log, among)
+    return needed === undefined ? undefined : Math.min(needed, unsent.keepFrom(log))
   }
 
   #warnOnce(): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
     const reason =
-      'This in-memory peer has reached its memory limit and is removing the oldest records of its largest topics, even if they are unread. Start it with a data directory, or set a retention limit. The option neverDrop protects queues.'
+      'This in-memory peer has reached its memory limit and is removing the oldest records of its largest topics, which every subscription and group has passed. To keep them for new readers, start it with a data directory.'
     this.#options.onLimit('memoryShareMax', reason)
   }
+}
+
+function bytesFrom(log: TopicLog, offset: number): number {
+  return offset < log.endOffset ? log.bytesFrom(Math.max(offset, log.startOffset)) : 0
 }
 
 /** Returns a compacted topic's segment size: small enough to free space soon, and large enough to need few files. */

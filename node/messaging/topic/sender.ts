@@ -56,7 +56,6 @@ const bulkBytes = 4 * limits.batchBytesMax
 const turnRecords = 1_000
 
 const none: PublishOptions = {}
-const unforced = { isForced: false }
 
 export class Sender<T> {
   readonly name: TopicName
@@ -68,16 +67,10 @@ export class Sender<T> {
   }
 
   publish(value: T, options: PublishOptions = none): Promise<Receipt> {
-    return this.publishWith(value, options, unforced)
-  }
-
-  /** Like `publish`, with the options that applications cannot set. */
-  publishWith(value: T, options: PublishOptions, { isForced }: Pick<Sink, 'isForced'>): Promise<Receipt> {
     return new Promise((resolve, reject) => {
       if (options !== none) checkNames('publish', options)
       const { key, headers } = options
       const sink = new Single(confirmOptionsOf(options, this.#parts.confirmTimeoutMs), resolve, reject)
-      sink.isForced = isForced
       const record = this.#recordOf(value, key, headers)
       if (this.#isGuarded) this.#enqueueIfFits(record, sink).catch(reject)
       else this.#enqueue(record, sink)
@@ -270,7 +263,6 @@ export function copyOf({ value, key, headers }: RecordInput): RecordInput {
 }
 
 class Single implements Sink {
-  isForced: boolean | undefined = false
   readonly confirm: Confirm
   readonly timeoutMs: number
   readonly onDone: (receipt: Receipt) => void

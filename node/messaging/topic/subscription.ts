@@ -2,12 +2,15 @@
  * A subscription to one topic. It consists of a read position in the local log, and a cursor that lists the records to
  * skip. See docs/internals/topics.md, "Subscriptions".
  */
+import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import { awaitedElsewhere, operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { FeedId, Message, PeerId, Subscription } from '../../base/types.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
+import { isOwn } from '../../base/wire/topic.ts'
 import type { ListenOptions, StoredBatch, TopicLog } from '../../storage/store/topic-log.ts'
 import { BatchSubscription } from './batch-subscription.ts'
 import type { Codec } from './codec.ts'
@@ -35,7 +38,10 @@ export interface ReadSource {
     /** Returns the topic's deletion time in ms. A copy is skipped if its original is no later than this time. */
     deletedAt(): number
   }
+  /** Reports records that were removed before the subscription read them. */
   onMissed?: () => void
+  /** Whether records may be missing from the middle of a feed, as acknowledged ones are in a queue. */
+  mayHaveGaps?: () => boolean
   selector?: Selector | undefined
   /** Registers a callback for when the cursor has merged acknowledgements from other peers. */
   onMerged?: (act: () => void) => void
@@ -47,6 +53,10 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
   readonly #onClose: () => Promise<void>
   #offset = 0
   #hasDelivered = false
+  /** The timestamp of the latest batch that was read. */
+  #readTime = 0
+  /** For each feed of which records were delivered, the index after the latest batch that was read. */
+  #feedEnds: Map<FeedId, number> | undefined
   #hasMarkedEnd = false
   /**
    * The batch that is partly delivered. It bypasses the shared cache, which delays the reuse of its memory and makes a
@@ -97,6 +107,11 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
     })
     this.#opening.catch(this.abort)
     this.closeOn(signal)
+  }
+
+  /** The offset of the next record to read. */
+  get offset(): number {
+    return this.#offset
   }
 
   get ready(): Promise<void> {
@@ -169,7 +184,7 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
     if (this.#offset < log.startOffset) {
       this.#offset = log.startOffset
       // Report only after a first delivery. Before that, the removed records may all have been acknowledged already.
-      if (this.#hasDelivered) this.#onMissed(source)
+      if (this.#hasDelivered) this.#onOvertaken(source)
     }
     const at = (await log.at(this.#offset)) ?? (isEarly ? log.pendingAt(this.#offset) : undefined)
     if (at === undefined || 'damaged' in at) return undefined
@@ -178,6 +193,7 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
     // `from` is above 0 if the subscription starts in the middle of the batch, or has delivered part of it.
     const from = Math.max(0, this.#offset - at.offset)
     this.#offset = at.nextOffset
+    this.#checkGap(source, head)
     if (this.#unacked?.isFirstOf(head.feed) && cursor.endsBefore(head.feed, firstIndex)) this.#onMissed(source)
     if (cursor.coversBatch(head.feed, seq, firstIndex, count)) return []
     const records = this.#partial?.batch === at.batch ? this.#partial.records : openBatch(at.batch)
@@ -208,6 +224,10 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
       first = Math.min(first, i)
     }
     this.#hasDelivered ||= first < to
+    if (first < to) {
+      this.#feedEnds ??= new Map()
+      setBounded(this.#feedEnds, head.feed, firstIndex + count, limits.feedsPerTopicMax)
+    }
     if (first < to) this.#unacked?.onDelivered(head.feed, [firstIndex + first, firstIndex + to], messages.length)
     if (this.#hasCopies && this.#unacked === undefined)
       this.#delivered?.done(head.feed, firstIndex + from, firstIndex + to)
@@ -217,6 +237,27 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
   /** Reports missed records. On a compacted topic nothing was missed, because newer records replace removed records. */
   #onMissed({ onMissed }: ReadSource): void {
     if (!this.#hasCopies) onMissed?.()
+  }
+
+  /** Throws `RecordsMissed`, unless compaction or a deletion has removed the records. */
+  #onOvertaken(source: ReadSource): void {
+    const { log, copies } = source
+    this.#onMissed(source)
+    if (this.#hasCopies || isOwn(log.topic) || this.#readTime <= (copies?.deletedAt() ?? 0)) return
+    const message = `records of ${log.topic} were removed before this subscription had read them: subscribe again to go on, and read faster or raise the retention`
+    const error = new GrapevineError('RecordsMissed', message, { topic: log.topic })
+    this.fail(error)
+    throw error
+  }
+
+  /** A replica skips the batches that its friends have removed before it could fetch them. */
+  #checkGap(source: ReadSource, { feed, fields }: SignedHead): void {
+    const end = this.#feedEnds?.get(feed)
+    if (end !== undefined) {
+      this.#feedEnds?.set(feed, Math.max(end, fields.firstIndex + fields.count))
+      if (end < fields.firstIndex && source.log.isWhole && source.mayHaveGaps?.() === false) this.#onOvertaken(source)
+    }
+    this.#readTime = fields.time
   }
 
   /**

@@ -8,9 +8,9 @@ import type { StartPosition, TopicName } from '../../base/types.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
 import type { Codec } from './codec.ts'
-import type { Confirm } from './confirm.ts'
+import type { ConfirmOptions } from './confirm.ts'
 import type { CursorState } from './cursor.ts'
-import { findUnshared, forgetCursors, NamedCursor } from './named-cursor.ts'
+import { findUnshared, forgetCursors, NamedCursor, type NamedCursorOptions } from './named-cursor.ts'
 import { Patterns } from './patterns.ts'
 import { ackStall, type Stall, unackedStall } from './stall-alerts.ts'
 import { TopicSubscription } from './subscription.ts'
@@ -56,6 +56,15 @@ export class Subscriptions {
   /** Returns the topics that have an open subscription on this peer. */
   subscribed(): Set<TopicName> {
     return new Set(Array.from(this.#subscriptions.values(), ({ topic }) => topic))
+  }
+
+  /** Returns the oldest offset that an open subscription to the topic has yet to read, or infinity. */
+  unreadFrom(topic: TopicName, among: 'durable' | 'all'): number {
+    let oldest = Number.POSITIVE_INFINITY
+    for (const [subscription, open] of this.#subscriptions)
+      if (open.topic === topic && (among === 'all' || open.cursor !== undefined))
+        oldest = Math.min(oldest, subscription.offset)
+    return oldest
   }
 
   *stalls(): Generator<[object, Stall]> {
@@ -125,6 +134,7 @@ export class Subscriptions {
       const wasCarried = this.#options.placement.isCarried(topic)
       const source = await this.#start.open({ topic, from, cursor, currentCursor, carry, ended, keepsOffsets, pattern })
       source.selector = selector
+      source.mayHaveGaps = () => isOwn(topic) || this.#options.isQueue(topic)
       source.copies = {
         areMade: () =>
           this.#options.registry.settings(topic).compact !== undefined || this.#options.logQueueOf(topic) !== undefined,
@@ -179,13 +189,16 @@ export class Subscriptions {
   }
 
   #newCursor(topic: TopicName, name: string): NamedCursor {
-    const { state, clock, registry, onStorageError } = this.#options
-    const share = (as: string, cursor: CursorState) =>
-      this.share(controlTopicOf(topic), as, cursor, this.#topics.state === 'closing' ? 0 : 'auto').catch((error) => {
-        if (isError(error, 'ConfirmTimeout')) return
-        if (!this.#isRetryDue) clock.tasks.run('share cursors again', this.#retryShares(), operatingErrors)
-        throw error
+    const { state, clock, registry, onStorageError, placement, members, confirmTimeoutMs } = this.#options
+    const share: NamedCursorOptions['share'] = (as, cursor, until) => {
+      const confirmed = { confirm: 'auto', isReplicated: true, timeoutMs: confirmTimeoutMs } as const
+      const sent = { confirm: this.#topics.state === 'closing' ? 0 : 'auto' } as const
+      return this.share(controlTopicOf(topic), as, cursor, until === 'sent' ? sent : confirmed).catch((error) => {
+        const isStored = isError(error, 'ConfirmTimeout')
+        if (!isStored && !this.#isRetryDue) clock.tasks.run('share cursors again', this.#retryShares(), operatingErrors)
+        if (!isStored || until === 'confirmed') throw error
       })
+    }
     return new NamedCursor({
       topic,
       name,
@@ -193,6 +206,7 @@ export class Subscriptions {
       clock,
       deletedAt: () => registry.subscriptionDeletedAt(topic, name),
       share,
+      needsCopy: () => members.disks.others > 0 || placement.unsent.expectsCopy(topic),
       onFailed: (error) => onStorageError(topic, error),
       isOver: () => this.#topics.state === 'closed',
     })
@@ -217,10 +231,15 @@ export class Subscriptions {
     }
   }
 
-  async share(control: TopicName, name: string, state: CursorState, confirm: Confirm): Promise<void> {
+  async share(
+    control: TopicName,
+    name: string,
+    state: CursorState,
+    wait: Omit<ConfirmOptions, 'timeoutMs'>,
+  ): Promise<void> {
     if (this.#topics.state === 'closed') throw closedError()
     const record = { value: Buffer.from(JSON.stringify(state)), key: name }
-    await this.#topics.publishers.write(control, record, { confirm, timeoutMs: shareTimeoutMs })
+    await this.#topics.publishers.write(control, record, { timeoutMs: shareTimeoutMs, ...wait })
     this.#retries = 0
   }
 }

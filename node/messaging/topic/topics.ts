@@ -46,6 +46,7 @@ import type { Patterns } from './patterns.ts'
 import type { ReplicaPlacement, ReplicaPlacementOptions } from './placement.ts'
 import type { RecordWriter } from './publisher.ts'
 import { Publishers } from './publishers.ts'
+import type { Fullness } from './retention.ts'
 import type { SchemaGate } from './schema-gate.ts'
 import { type LengthLimit, Sender } from './sender.ts'
 import { changed, settingsOf } from './settings.ts'
@@ -119,6 +120,14 @@ const recheckMs = 500
 const lastWritesMs = 500
 const forgetMs = 5_000
 
+const whyFull: Record<Fullness, string> = {
+  unacknowledged: "has reached this peer's size limit: send again after consumers have acknowledged some messages",
+  unsent:
+    "has reached this peer's size limit with records that no other replica has: send again after this peer has reconnected",
+  memory:
+    "takes no more messages, because undelivered ones fill this peer's memory: send again after consumers have acknowledged some, or give the peer a data directory",
+}
+
 export class Topics {
   readonly publishers: Publishers
   readonly readers: Subscriptions
@@ -147,7 +156,8 @@ export class Topics {
     const onTopic = (topic: TopicName) => this.patterns.watch.onTopic(topic)
     this.publishers = new Publishers({ ...options, onTopic, mayFindPeer: () => this.#mayFindPeer() })
     this.readers = new Subscriptions(this, this.#start, options)
-    const share = (control: TopicName, name: string, state: CursorState) => this.readers.share(control, name, state, 0)
+    const share = (control: TopicName, name: string, state: CursorState) =>
+      this.readers.share(control, name, state, { confirm: 0 })
     const stalls = () => new Map([...this.readers.stalls(), ...this.publishers.stalls()])
     const stallAlerts = new StallAlerts(options.onLimit)
     const cursorCompaction = new CursorCompaction({
@@ -232,18 +242,13 @@ export class Topics {
     return this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
   }
 
-  isFull(topic: TopicName): boolean {
-    return this.#options.placement.isFull(topic)
-  }
-
   /** Only Grapevine's own records can pass the size limit of the peer. */
   #limited(topic: TopicName, writer: RecordWriter, isInternal = true): RecordWriter {
     const refusal = this.#options.refusalOf(topic)
     if (refusal !== undefined) return new FullWriter(writer, refusal, isInternal)
-    if (!this.isFull(topic)) return writer
-    const message = this.#options.placement.isFullOfUnsent(topic)
-      ? `${topic} has reached this peer's size limit with records that no other replica has: send again after this peer has reconnected`
-      : `queue ${topic} has reached this peer's size limit: send again after consumers have acknowledged some messages`
+    const fullness = this.#options.placement.fullnessOf(topic)
+    if (fullness === undefined) return writer
+    const message = `${topic} ${whyFull[fullness]}`
     return new FullWriter(writer, new GrapevineError('QueueTooLong', message, { queue: topic }), isInternal)
   }
 
@@ -277,6 +282,12 @@ export class Topics {
   append(topic: TopicName, record: RecordInput, confirmOptions: ConfirmOptions): Promise<Receipt> {
     if (this.state === 'closing' || this.state === 'closed') return Promise.reject(closedError())
     return this.publishers.write(topic, record, confirmOptions, this.#limited(topic, this.#writerOf(topic)))
+  }
+
+  /** Resolves when what this peer has written to a control topic is confirmed like a publish. */
+  confirmAcks(control: TopicName): Promise<void> {
+    const { confirmTimeoutMs: timeoutMs } = this.#options
+    return this.publishers.confirm(control, { confirm: 'auto', isReplicated: true, timeoutMs })
   }
 
   latest(topic: TopicName, ended?: Promise<void>): ReturnType<SubscriptionStart['latest']> {

@@ -1,8 +1,3 @@
-/**
- * Tracks the records of this peer that still wait for their first copy on another replica. With `neverDrop`, retention
- * keeps these records, and otherwise it counts them. See docs/internals/topics.md, "Unsent records".
- */
-import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
@@ -13,7 +8,7 @@ import type { Joining } from '../../cluster/members/joining.ts'
 import type { Members } from '../../cluster/members/members.ts'
 import { rankByHash } from '../../network/presence/ranking.ts'
 import type { Sync } from '../../network/sync/sync.ts'
-import type { FeedRange, RetentionRule, TopicLog } from '../../storage/store/topic-log.ts'
+import type { FeedRange, TopicLog } from '../../storage/store/topic-log.ts'
 import type { Keepers } from './keepers.ts'
 
 export interface UnsentOptions {
@@ -24,10 +19,7 @@ export interface UnsentOptions {
   keepers: Keepers
   clock: Clock
   state: StateDb
-  neverDrop: boolean
   logOf(topic: TopicName): TopicLog | undefined
-  /** `records` is the topic's total since the start. */
-  onUnsentRemoved(topic: TopicName, records: number): void
 }
 
 /** Each value lists this peer's feeds of a topic, with the last batch that another replica has. */
@@ -35,21 +27,16 @@ const keyPrefix = 'copied/'
 const none = Number.POSITIVE_INFINITY
 
 export class Unsent {
-  /** How many unsent records this peer has removed since its start. */
-  removed = 0
   readonly #options: UnsentOptions
   readonly #copied = new Map<TopicName, Map<FeedId, number>>()
   readonly #unsaved = new Set<TopicName>()
-  readonly #removedOf = new Map<TopicName, number>()
   /** The topics of which this peer in memory has stored other peers' records while no replica was connected. */
   readonly #entrusted = new Set<TopicName>()
   /** The value of `changes` at which each log last had no unsent records, so that idle logs need no search. */
   readonly #cleanAt = new WeakMap<TopicLog, number>()
-  readonly #startedAt: number
 
   constructor(options: UnsentOptions) {
     this.#options = options
-    this.#startedAt = options.clock.now()
   }
 
   async resume(): Promise<void> {
@@ -57,10 +44,6 @@ export class Unsent {
       const feeds = Object.entries(jsonOf<Record<FeedId, number>>(value) ?? {}) as [FeedId, number][]
       this.#copied.set(key.slice(keyPrefix.length) as TopicName, new Map(feeds))
     }
-  }
-
-  get areKept(): boolean {
-    return this.#options.neverDrop
   }
 
   onConfirmed(peer: PeerId, topic: TopicName, feed: FeedId, seq: number): void {
@@ -113,22 +96,10 @@ export class Unsent {
     return first
   }
 
-  /** Returns a rule that keeps or counts the unsent records which `rule` would remove. */
-  guard(log: TopicLog, rule: RetentionRule): RetentionRule {
-    if (!isTracked(log.topic)) return rule
-    const onRemove = (end: number) => this.count(log.topic, log.recordsOf(this.#options.me, this.firstOffset(log), end))
-    if (!this.areKept && !this.#isUnsure(log)) return { ...rule, onRemove }
-    // Records can arrive before the rule is applied.
-    const end = this.expectsCopy(log.topic) ? log.endOffset : none
-    return { ...rule, keepFrom: Math.min(end, this.firstOffset(log)) }
-  }
-
-  count(topic: TopicName, records: number): void {
-    if (records === 0) return
-    const total = (this.#removedOf.get(topic) ?? 0) + records
-    this.removed += records
-    this.#removedOf.set(topic, total)
-    this.#options.onUnsentRemoved(topic, total)
+  /** Returns the offset from which retention must keep the records. Further records can arrive before it does. */
+  keepFrom(log: TopicLog): number {
+    const end = isTracked(log.topic) && this.expectsCopy(log.topic) ? log.endOffset : none
+    return Math.min(end, this.firstOffset(log))
   }
 
   /** Call this every few seconds. Friends that are in sync send no confirmations for the feeds of earlier runs. */
@@ -144,7 +115,6 @@ export class Unsent {
 
   forget(topic: TopicName): void {
     if (this.#copied.delete(topic)) this.#unsaved.add(topic)
-    this.#removedOf.delete(topic)
     this.#entrusted.delete(topic)
   }
 
@@ -170,13 +140,6 @@ export class Unsent {
     return members.disks.exist
       ? members.disks.has(peer)
       : joining.state === 'joined' && members.cardOf(peer) !== undefined
-  }
-
-  /** Releases before 0.4.0 did not record their copies, so the replicas get some time to report them. */
-  #isUnsure(log: TopicLog): boolean {
-    const { me, clock } = this.#options
-    if (Math.abs(clock.now() - this.#startedAt) >= limits.joinWaitMsMax || this.#copied.has(log.topic)) return false
-    return log.feeds.values().some(({ author, started }) => author === me && started < this.#startedAt)
   }
 
   #advance(topic: TopicName, feed: FeedId, seq: number): void {

@@ -60,14 +60,12 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     placedOf: (topic) => logs.placements.peersOf(topic),
     retention: options.retention,
     neverDrop: options.neverDrop,
-    onUnsentRemoved: events.onUnsentRemoved,
-    isRefusing: (topic) => {
-      if (topic.startsWith(topicPrefixes.messages)) return options.neverDrop
-      if (isOwn(topic) || logs.queues.has(topic)) return false
-      return (
-        queues.rules.intake.isRefusing(topic) || (options.neverDrop && queues.rules.catalog.kindsOf(topic).length > 0)
-      )
+    isSpared: (topic) => {
+      if (isOwn(topic)) return topic.startsWith(topicPrefixes.messages)
+      return !logs.queues.has(topic) && queues.rules.catalog.kindsOf(topic).length > 0
     },
+    neededFrom: (log) => groups.needed.from(log),
+    unreadFrom: (topic, among) => topics.readers.unreadFrom(topic, among),
     onFull: (topic) => assembly.modules?.queues.rules.onFull(topic),
     onCarrying: (topic, because) => {
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
@@ -119,7 +117,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   })
   onClose(() => topics.close())
   const shared = { ...base, placement, topics }
-  const groups = new Groups({
+  const groups: Groups = new Groups({
     ...shared,
     deadLettersOf: (member) => queues.deadOf(member),
     isRemoved: (peer) => members.entries.removalOf(peer) === 'done',

@@ -47,7 +47,7 @@ export class Exposition {
     const sent = counter('network_sent_bytes_total', 'Bytes sent to other peers')
     const received = counter('network_received_bytes_total', 'Bytes received from other peers')
     const alone = counter('confirmed_alone_records_total', 'Records confirmed without a copy on another member')
-    const unsent = counter('unsent_removed_records_total', 'Records removed before another replica had them')
+    const removed = counter('retention_removed_records_total', 'Records of topics removed for age, size or memory')
     const ofTopic = {
       records: gauge('topic_records', 'Records of a topic stored on this peer', 'topic'),
       batches: gauge('topic_batches', 'Batches of a topic stored on this peer', 'topic'),
@@ -80,7 +80,7 @@ export class Exposition {
         lacking.set({ kind }, snapshot.shortfalls.filter((each) => each.kind === kind).length)
       stored.set(status.bytes.stored)
       setTotal(alone, {}, status.confirmedAlone ?? 0)
-      setTotal(unsent, {}, status.unsentRemoved ?? 0)
+      setTotal(removed, {}, status.removedByRetention ?? 0)
       setTotal(sent, {}, status.bytes.sent)
       setTotal(received, {}, status.bytes.received)
       for (const each of [roundTrip, ...Object.values(ofTopic), appended, slots]) each.reset()

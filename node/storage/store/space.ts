@@ -96,6 +96,12 @@ export class DiskSpace {
     return attempt(1)
   }
 
+  /** A disk that cannot be measured, such as the memory, is told when it is tight. */
+  setTight(isTight: boolean): void {
+    this.isTight = isTight
+    if (!isTight) this.refused.clear()
+  }
+
   refusal(path: string): GrapevineError<'StorageFull'> {
     const sentence = 'The disk is nearly full. Consume or delete messages, or free some space, and then send again.'
     return new GrapevineError('StorageFull', sentence, { path })
@@ -126,8 +132,7 @@ export class DiskSpace {
     const usual = Math.min(limits.diskFreeBytesMin, Math.floor(totalBytes * limits.diskFreeShareMin))
     this.freeBytes = freeBytes
     this.freeBytesMin = this.#options.freeBytesMin ?? usual
-    this.isTight = freeBytes < this.freeBytesMin / 2
-    if (!this.isTight) this.refused.clear()
+    this.setTight(freeBytes < this.freeBytesMin / 2)
     const isLow = freeBytes < this.freeBytesMin * (this.isLow ? liftFactor : 1)
     if (isLow === this.isLow) return
     this.isLow = isLow

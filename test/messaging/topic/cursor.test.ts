@@ -195,14 +195,6 @@ test('more ranges than are kept are refused, and what closes gaps is not', () =>
   assert.is(cursor.state([a]).feeds[a]?.low, 4)
 })
 
-test('what is told to others is bounded and leaves out the newest ranges', () => {
-  const cursor = new Cursor()
-  for (let i = 0; i < 500; i++) cursor.done(a, 2 * i + 1, 2 * i + 2)
-  const told = cursor.state([a]).feeds[a]?.ranges ?? []
-  assert.is(told.length, 100)
-  assert.equal(told[0], [1, 2])
-})
-
 test('feeds that are not here make room where there are more than a topic can have', () => {
   const cursor = new Cursor()
   const numbered = (i: number) => i.toString(16).padStart(32, '0') as FeedId
@@ -250,6 +242,14 @@ for (const [what, state] of bad) {
 
 test('text that is no JSON is no state', () => {
   assert.is(parseCursorState('{"since":0,'), undefined)
+})
+
+test('the shared parts have every range, and a part ends once it has many', () => {
+  const cursor = new Cursor()
+  const feeds = ['aa', 'bb', 'cc'].map((text) => text.repeat(16) as FeedId)
+  for (const feed of feeds) for (let at = 1; at <= 6_000; at++) cursor.done(feed, 2 * at, 2 * at + 1)
+  const counts = Array.from(cursor.parts(), (part) => Object.values(part.feeds).map(({ ranges }) => ranges.length))
+  assert.equal(counts, [[6_000, 6_000], [6_000]])
 })
 
 test.run()

@@ -40,6 +40,7 @@ async function room(db?: StateDb, name = 'billing') {
     },
     onFailed: () => {},
     isOver: () => disk.isGone,
+    needsCopy: () => false,
   })
   return { db: state, clock, shared, keeper, disk }
 }

@@ -5,13 +5,15 @@ import { suite } from '../../helper/suite.ts'
 
 const test = suite('topic')
 
+const logWith = (retain) => ({ topic: 'a', bytes: 0, startOffset: 0, removable: () => 0, retain })
+
 /** Retention over logs that only count their visits. */
 function retentionOver(logs) {
   const settings = () => ({})
   return new Retention({
     rule: { maxBytes: 1 },
     settings,
-    unsent: { guard: (_, rule) => rule },
+    isSpared: () => false,
     logs: () => logs.values(),
     clock: handClock(),
   } as never)
@@ -24,7 +26,7 @@ test('a thousand deletions during a pass of retention cause one more pass', asyn
     begun.resolve(visits++)
     return slowDisk.promise
   }
-  const retention = retentionOver(new Set([{ topic: 'a', retain }]))
+  const retention = retentionOver(new Set([logWith(retain)]))
   const first = retention.apply()
   await begun.promise
   const later = Array.from({ length: 1_000 }, () => retention.apply())
@@ -35,7 +37,7 @@ test('a thousand deletions during a pass of retention cause one more pass', asyn
 
 test('a pass of retention ends although topics keep coming', async () => {
   const logs = new Set()
-  const open = () => logs.add({ topic: 'a', retain: async () => logs.size < 1_000 && open() })
+  const open = () => logs.add(logWith(async () => logs.size < 1_000 && open()))
   open()
   await retentionOver(logs).apply()
   assert.is(logs.size, 2)

@@ -110,7 +110,7 @@ test('a reader that is slower than retention is told what it missed', () =>
     await reader.next()
     await fill()
     await world.sleep(10_000)
-    await reader.next()
+    assert.is(await reader.next().catch(({ code }) => code), 'RecordsMissed')
     await world.until(() => toldBy(a).length > 0)
     assert.match(toldBy(a)[0]?.reason ?? '', /^A subscription to orders missed records/)
   }))

@@ -9,7 +9,6 @@ const test = suite('topic')
 const byAge = { retention: { maxAgeMs: 20_000 } }
 const publish = (host, value: unknown = 1) => on(host, (peer) => peer.topic('readings').publish(value))
 const stored = async (host) => (await host.peer.topics()).find(({ name }) => name === 'readings')?.records
-const removed = async (host) => (await host.peer.status()).unsentRemoved
 
 /** Runs the story with a device that has sent one reading, and has then lost its hub. */
 function offline(options, story) {
@@ -24,33 +23,18 @@ function offline(options, story) {
 }
 
 for (const role of ['guest', 'peer'])
-  test(`with neverDrop, a ${role} keeps an expired record across a crash, and removes it once it is sent`, () =>
-    offline({ ...byAge, role, neverDrop: true }, async ({ world, hub, device, until }) => {
+  test(`a ${role} keeps an expired record across a crash, and removes it once it is sent`, () =>
+    offline({ ...byAge, role }, async ({ world, hub, device, until }) => {
       await publish(device)
       device.crash('killed')
       await device.start()
       await world.sleep(70_000)
       await hub.start()
       await until(async () => (await stored(hub)) === 2 && (await stored(device)) === 0, 60_000)
-      assert.is(await removed(device), undefined)
     }))
 
-test('without neverDrop, only the unsent records are counted and reported', () =>
-  offline(byAge, async ({ device, until }) => {
-    await Promise.all([publish(device), publish(device)])
-    device.crash('killed')
-    await device.start()
-    await until(async () => (await stored(device)) === 0, 60_000)
-    assert.is(await removed(device), 2)
-    const events = device.events.filter(({ type }) => type === 'unsent-removed')
-    assert.equal(
-      events.map(({ topic, records }) => [topic, records]),
-      [['readings', 2]],
-    )
-  }))
-
-test('with neverDrop, the size limit refuses records until the unsent records are sent', () =>
-  offline({ neverDrop: true, retention: { maxBytes: 200_000 } }, async ({ hub, device, until }) => {
+test('the size limit refuses records until the unsent records are sent', () =>
+  offline({ retention: { maxBytes: 200_000 } }, async ({ hub, device, until }) => {
     let confirmed = 1
     const fill = async () => {
       for (; confirmed < 100; confirmed++) await publish(device, randomBytes(20_000).toString('base64'))
@@ -66,31 +50,30 @@ test('with neverDrop, the size limit refuses records until the unsent records ar
 test('a device that has never reached its hub keeps its records too', () =>
   withMesh(1, async ({ world, hosts: [hub], add, until }) => {
     cutOff(world, hub)
-    const device = await add({ ...byAge, role: 'guest', neverDrop: true })
+    const device = await add({ ...byAge, role: 'guest' })
     await publish(device)
     await world.sleep(70_000)
     cutOff(world)
     await until(async () => (await stored(hub)) === 1, 60_000)
   }))
 
-test('deleting a topic removes its unsent records without a report', () =>
-  offline({ neverDrop: true }, async ({ device, until }) => {
+test('deleting a topic removes its unsent records ', () =>
+  offline({}, async ({ device, until }) => {
     await publish(device)
     await on(device, (peer) => peer.topic('readings').delete())
     await until(async () => (await device.peer.status()).topics === 0)
-    assert.is(await removed(device), undefined)
   }))
 
-test('a cluster with one disk trims despite neverDrop', () =>
+test('a cluster with one disk trims, and counts what it removes', () =>
   withMesh(
     1,
     async ({ hosts: [only], add, until }) => {
       await add({ ephemeral: true })
       await publish(only)
       await until(async () => (await stored(only)) === 0, 60_000)
-      assert.is(await removed(only), undefined)
+      assert.is((await only.peer.status()).removedByRetention, 1)
     },
-    { options: { ...byAge, neverDrop: true } },
+    { options: { ...byAge } },
   ))
 
 test('of two separated peers with one replica, only that replica trims', () =>
@@ -103,7 +86,7 @@ test('of two separated peers with one replica, only that replica trims', () =>
       await world.sleep(60_000)
       assert.equal((await Promise.all(hosts.map(stored))).sort(), [0, 1])
     },
-    { options: { ...byAge, neverDrop: true, keep: 1 } },
+    { options: { ...byAge, keep: 1 } },
   ))
 
 test.run()

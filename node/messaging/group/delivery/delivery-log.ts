@@ -28,7 +28,7 @@ export interface Written {
    * failed.
    */
   replicated: Promise<boolean>
-  /** Resolves when the acknowledgements in the message are synced to disk and would survive a power cut. */
+  /** Resolves when the acknowledgements in the message are synced to disk, and confirmed like a publish. */
   synced: Promise<void>
 }
 
@@ -44,7 +44,7 @@ export interface LogWrite {
    * failed.
    */
   confirmed: Promise<boolean>
-  /** Resolves when the message is replicated and its acknowledgements are synced to disk. */
+  /** Resolves when the message is replicated and its acknowledgements are confirmed. */
   written: Promise<void>
 }
 

@@ -15,7 +15,7 @@ import type { AdmitLarge, RecordId, ReturnReason } from './backlog.ts'
 import { Bundler } from './bundler.ts'
 import { DeadLetterMover } from './dead-letter-mover.ts'
 import type { AckHandler, Delivery, DeliveryTarget, LoadedRecord, Recipient, UnusedAttempt } from './delivery.ts'
-import type { DeliveryLog } from './delivery-log.ts'
+import type { DeliveryLog, LogWrite } from './delivery-log.ts'
 import { DuplicateCheck, type DuplicateCheckOptions } from './duplicate-check.ts'
 import { leaseLost } from './lease-lost.ts'
 import type { BacklogEntry } from './queued-record.ts'
@@ -620,7 +620,7 @@ export class Dispatcher implements AckHandler {
     const { deliveryLog, quorum } = this.#options
     this.#forget(delivery, isPatient)
     const write = deliveryLog.logAck(this.#ackOf(delivery), isPatient)
-    return quorum ? this.#confirmed(delivery, write.confirmed) : write.written
+    return quorum ? this.#confirmed(delivery, write) : write.written
   }
 
   /** Senders on other peers check a length limit against the written acknowledgements. */
@@ -645,10 +645,11 @@ export class Dispatcher implements AckHandler {
     return this.#options.backlog.isFromBeforeSeek(delivery) ? { ...delivery, from: delivery.index } : delivery
   }
 
-  async #confirmed(delivery: Delivery, confirmed: Promise<boolean>): Promise<void> {
+  async #confirmed(delivery: Delivery, { confirmed, written }: LogWrite): Promise<void> {
     const { group, isOutranked, holderOf } = this.#options
     if (!(await confirmed) || isOutranked(delivery.slot, delivery.term))
       throw leaseLost(group, delivery, 'unheard', holderOf(delivery.slot))
+    await written
   }
 
   maySettle(delivery: Delivery): boolean {

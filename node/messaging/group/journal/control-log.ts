@@ -2,6 +2,7 @@
  * Writes messages to a group's control topic, and reads the messages of all members in the order in which they arrived
  * on this peer. See docs/internals/queues.md, "Control log and snapshots".
  */
+import { Serial } from '../../../base/async.ts'
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
@@ -40,9 +41,11 @@ export interface Announcement {
    * local fsync.
    */
   replicated: Promise<true>
-  /** Resolves when the acknowledgements in the message are synced to disk and would survive a power cut. */
+  /** Resolves when the acknowledgements in the message are synced to disk, and confirmed like a publish. */
   synced: Promise<void>
 }
+
+const hasAcks = ({ feeds }: DeliveriesMessage): boolean => feeds.some(([, , acks]) => acks.length > 0)
 
 export class ControlLog {
   readonly tasks: Tasks
@@ -63,6 +66,7 @@ export class ControlLog {
   #gapsSince: number | undefined
   /** True if the last wait for another peer to store a message timed out. */
   #isReplicaSlow = false
+  readonly #confirms = new Serial()
   readonly isolation: Isolation
   #isDiscarded = false
 
@@ -175,9 +179,18 @@ export class ControlLog {
    */
   announce(message: DeliveriesMessage): Announcement {
     const { promise: synced, resolve } = Promise.withResolvers<void>()
-    const hasAcks = message.feeds.some(([, , acks]) => acks.length > 0)
-    const replicated = this.replicate(message, 1, () => resolve(hasAcks ? this.#log?.sync() : undefined))
-    return { replicated, synced }
+    const replicated = this.replicate(message, 1, () => resolve(hasAcks(message) ? this.#log?.sync() : undefined))
+    return { replicated, synced: Promise.all([synced, this.confirmAcks(message, replicated)]).then(() => undefined) }
+  }
+
+  /**
+   * Resolves when the acknowledgements in a message have as many copies as a publish needs. Deliveries do not wait for
+   * that. Messages share one wait, because too many waiting batches would block the heartbeats.
+   */
+  async confirmAcks(message: DeliveriesMessage, written: Promise<boolean>): Promise<void> {
+    if (!hasAcks(message) || !(await written) || this.#isDiscarded) return
+    const { topics, control } = this.#options
+    await this.#confirms.share(() => topics.confirmAcks(control))
   }
 
   /**
@@ -191,8 +204,7 @@ export class ControlLog {
     const confirm = Math.min(copies, this.#options.sync.holders(this.#options.control).length)
     // Use a short timeout for an `open` message, and for a `work` message that only announces delivery attempts.
     // Members and consumers are waiting for these messages, and losing one does little harm.
-    const isUrgent =
-      message.type === 'open' || (message.type === 'work' && message.feeds.every(([, , acks]) => acks.length === 0))
+    const isUrgent = message.type === 'open' || (message.type === 'work' && !hasAcks(message))
     const timeoutMs = isUrgent || this.#isReplicaSlow ? limits.groupConfirmSoonMs : limits.groupConfirmMs
     const sent = this.isolation.onSend(this.#options.clock.now())
     try {

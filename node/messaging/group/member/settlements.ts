@@ -3,7 +3,7 @@ import type { DeadReason, FeedId, PeerId } from '../../../base/types.ts'
 import type { RecordInput } from '../../../base/wire/body.ts'
 import { findRecord } from '../../topic/find.ts'
 import { type DeadRecord, isKept, moveToDeadLetters } from '../delivery/dead-letter.ts'
-import { DeliveryLog } from '../delivery/delivery-log.ts'
+import { DeliveryLog, type Written } from '../delivery/delivery-log.ts'
 import { Receipts } from '../delivery/receipts.ts'
 import type { DeliveriesMessage } from '../journal/message.ts'
 import { Indexes } from '../progress/indexes.ts'
@@ -57,13 +57,16 @@ export class Settlements {
           ...(keepInFlight && { visibilityMs }),
         }
         const written =
-          quorumCommit === undefined
-            ? controlLog.announce(full)
-            : { replicated: quorumCommit.commit(full), synced: Promise.resolve() }
+          quorumCommit === undefined ? controlLog.announce(full) : this.#voted(full, quorumCommit.commit(full))
         if (keepInFlight) written.replicated.then(() => this.onOut(full, clock.now(), parts.me), awaitedElsewhere)
         return written
       },
     })
+  }
+
+  /** A majority of the group's voters can be this peer alone. */
+  #voted(message: DeliveriesMessage, replicated: Promise<boolean>): Written {
+    return { replicated, synced: this.#core.controlLog.confirmAcks(message, replicated) }
   }
 
   onOut({ feeds, visibilityMs, era }: DeliveriesMessage, since: number, by: PeerId): void {
@@ -82,7 +85,7 @@ export class Settlements {
         const full = { ...message, byReceipt: true as const, ...(era && { era }) }
         if (quorumCommit === undefined) return controlLog.announce(full)
         // No lease is required, because a peer can use a receipt without joining the group.
-        return { replicated: quorumCommit.store(full), synced: Promise.resolve() }
+        return this.#voted(full, quorumCommit.store(full))
       },
     })
   }

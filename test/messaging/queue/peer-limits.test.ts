@@ -27,15 +27,15 @@ async function fill(queue) {
 }
 
 const ways = {
-  neverDrop: [{ neverDrop: true }, {}],
-  'reject-publish': [{}, { overflow: 'reject-publish' }],
-  'the log engine': [{}, { engine: 'log' }],
+  'the defaults': {},
+  'reject-publish': { overflow: 'reject-publish' },
+  'the log engine': { engine: 'log' },
 }
-for (const [way, [peer, options]] of Object.entries(ways))
+for (const [way, options] of Object.entries(ways))
   test(
     `with ${way}, a queue refuses messages at the size limit, until they are consumed`,
     () => {
-      const peers = new Array(3).fill({ ...peer, retention: { maxBytes: 4e6 } })
+      const peers = new Array(3).fill({ retention: { maxBytes: 4e6 } })
       return simulate({ peers }, async (world) => {
         const queueOn = (at) => world.peers[at].queue('jobs', { codec: 'bytes', ...options })
         // A subscription keeps acknowledged messages on disk, but must not keep the queue closed.
@@ -57,8 +57,8 @@ for (const [way, [peer, options]] of Object.entries(ways))
     { deadlineMs: 60_000 },
   )
 
-test('with neverDrop, the age limit empties a topic, but not a queue that has never had a consumer', () =>
-  simulate({ peers: [{ neverDrop: true, retention: { maxAgeMs: 10_000 } }] }, async (world) => {
+test('the age limit empties a topic, but not a queue that has never had a consumer', () =>
+  simulate({ peers: [{ retention: { maxAgeMs: 10_000 } }] }, async (world) => {
     const [a] = world.peers
     await a.publish('news', 1)
     await a.queue('jobs').send(1)
@@ -73,10 +73,10 @@ test('with neverDrop, the age limit empties a topic, but not a queue that has ne
     assert.equal(valuesOf(await takeAll(a.queue('jobs'))), [1])
   }))
 
-test('with neverDrop, a peer in memory refuses messages when it is full', async () => {
+test('a peer in memory refuses messages when it is full', async () => {
   const { memoryShareMax } = limits
   Object.assign(limits, { memoryShareMax: 8e6 / Math.min(totalmem(), process.constrainedMemory() || Infinity) })
-  await using peer = await createPeer({ neverDrop: true, discover: false, listen: [] }).finally(() =>
+  await using peer = await createPeer({ discover: false, listen: [] }).finally(() =>
     Object.assign(limits, { memoryShareMax }),
   )
   const jobs = peer.queue('jobs', { codec: 'bytes' })
@@ -85,7 +85,7 @@ test('with neverDrop, a peer in memory refuses messages when it is full', async 
   assert.is((await jobs.browse({ max: 100 })).length, count)
 })
 
-const small = { neverDrop: true, retention: { maxBytes: 2e6 } }
+const small = { retention: { maxBytes: 2e6 } }
 
 test('a full queue refuses publishMany, and opens again when its messages expire', () =>
   simulate({ peers: [small] }, async (world) => {
@@ -105,7 +105,7 @@ test('a full queue refuses publishMany, and opens again when its messages expire
     assert.ok((await fill(queueOn())) > 3)
   }))
 
-test('with neverDrop, a durable subscriber of subjects misses nothing', () =>
+test('a durable subscriber of subjects misses nothing', () =>
   simulate({ peers: [small] }, async (world) => {
     let again = 0
     world.peers[0].run(async (peer) => {
