@@ -25,7 +25,7 @@ export interface NamedCursorOptions {
   deletedAt?: () => number
   /** Publishes the state. With `confirmed`, it rejects like a publish. Otherwise it waits only briefly for copies. */
   share(name: string, state: CursorState, until: 'confirmed' | 'sent'): Promise<void>
-  /** False in a cluster of one, where an acknowledgement needs only the state database. */
+  /** False if this peer confirms alone, so that an acknowledgement needs only the state database. */
   needsCopy(): boolean
   onFailed(error: unknown): void
   isOver(): boolean

@@ -189,7 +189,7 @@ export class Subscriptions {
   }
 
   #newCursor(topic: TopicName, name: string): NamedCursor {
-    const { state, clock, registry, onStorageError, placement, members, confirmTimeoutMs } = this.#options
+    const { state, clock, registry, onStorageError, secondDisk, confirmTimeoutMs } = this.#options
     const share: NamedCursorOptions['share'] = (as, cursor, until) => {
       const confirmed = { confirm: 'auto', isReplicated: true, timeoutMs: confirmTimeoutMs } as const
       const sent = { confirm: this.#topics.state === 'closing' ? 0 : 'auto' } as const
@@ -206,7 +206,7 @@ export class Subscriptions {
       clock,
       deletedAt: () => registry.subscriptionDeletedAt(topic, name),
       share,
-      needsCopy: () => members.disks.others > 0 || placement.unsent.expectsCopy(topic),
+      needsCopy: () => secondDisk.needsOthers,
       onFailed: (error) => onStorageError(topic, error),
       isOver: () => this.#topics.state === 'closed',
     })

@@ -220,7 +220,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   })
   onClose(() => logs.close())
   onClose(() => void logs.bindings.close().catch(clock.tasks.reporting('end the bindings of logs')))
-  const unmet = new UnmetOptions(events, options.strict, options.exact)
+  const unmet = new UnmetOptions(events, options.strict)
   const schemas: MeshSchemas = new MeshSchemas({
     logs,
     gate,

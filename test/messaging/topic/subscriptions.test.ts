@@ -29,9 +29,9 @@ async function withFullDisk() {
     await cursor.ack(feed, 0)
     return { cursor: cursor.cursor, log: { onChange: () => () => {} } }
   }
-  const placement = { isCarried: () => true, unsent: { expectsCopy: () => false } }
-  const members = { disks: { others: 0 } }
-  const options = { state, clock, registry: { subscriptionDeletedAt: () => 0 }, placement, members }
+  const placement = { isCarried: () => true }
+  const secondDisk = { needsOthers: false }
+  const options = { state, clock, registry: { subscriptionDeletedAt: () => 0 }, placement, secondDisk }
   const readers = new Subscriptions(
     { state: 'open', publishers: { write } } as never,
     { open } as never,

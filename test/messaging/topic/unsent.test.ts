@@ -7,7 +7,7 @@ import { suite } from '../../helper/suite.ts'
 
 const test = suite('topic')
 const byAge = { retention: { maxAgeMs: 20_000 } }
-const publish = (host, value: unknown = 1) => on(host, (peer) => peer.topic('readings').publish(value))
+const publish = (host, value: unknown = 1) => on(host, (peer) => peer.topic('readings').publish(value, { confirm: 0 }))
 const stored = async (host) => (await host.peer.topics()).find(({ name }) => name === 'readings')?.records
 
 /** Runs the story with a device that has sent one reading, and has then lost its hub. */
