@@ -1,11 +1,11 @@
 /** Generates the random plan of a run from a seed. The ranges are guesses about which conditions expose bugs. */
 
 import { drawFaults, drawLapses } from './fault/draw.ts'
-import type { FaultEvent, FaultKind } from './fault/kinds.ts'
+import type { FaultEvent } from './fault/kinds.ts'
 import { focusOn } from './focus.ts'
 import type { PeerPlan, Plan, Strain, Wish, WorkloadKind } from './plan.ts'
 import { withRouters } from './routers.ts'
-import { drawMixedPeers, withVisits } from './shape.ts'
+import { drawAnyPeers, drawMixedPeers, isServer, survivableInMemory, withVisits } from './shape.ts'
 import { drawWorkload } from './workload/draw.ts'
 import { addStrictQueue } from './workload/gateway/draw.ts'
 import type { KafkaPlan } from './workload/kafka/draw.ts'
@@ -35,8 +35,6 @@ const livenessMs = 120_000
 
 /** Faults begin after this time, or after a third of a short run, so that they hit a cluster that has formed. */
 const warmUpMs = 10_000
-/** The faults that the first draw does not know. */
-const laterKinds: readonly FaultKind[] = ['metadata', 'bridge']
 /** The share of runs without a warm-up, which test faults during the start. */
 const coldShare = 0.15
 
@@ -50,14 +48,18 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const drawnPeers = 3 + Math.floor(18 * random.float() ** 2)
   const range = wish.workload?.map((kind) => peerRanges[kind]).find((each) => each !== undefined)
   const starting = range && new Rng(`${seed}/starting`).int(...range)
-  const isMixed = wish.shape === 'mixed'
-  if (isMixed && wish.peers !== undefined) throw new RangeError('a mixed shape draws its own number of peers')
-  const peers = isMixed ? drawMixedPeers(seed) : drawPeers(random, wish.peers ?? starting ?? drawnPeers)
-  const isFirstDraw = wish.draw === 1
-  const { damage = isFirstDraw ? 'any' : 'survivable' } = wish
-  // The atlas cannot keep a peer without a disk from losing its data.
-  if (damage === 'survivable' && !isMixed) for (const peer of peers) delete peer.ephemeral
+  const { shape = wish.peers === undefined && wish.focus === undefined ? 'any' : 'equal', damage = 'survivable' } = wish
+  if (shape !== 'equal' && wish.peers !== undefined) throw new RangeError(`the shape ${shape} draws its own peers`)
   const safetyMs = (wish.seconds ?? secondsUsual) * 1000
+  const peers = {
+    any: () => drawAnyPeers(seed, { peersMin: range?.[0] ?? 2, safetyMs }),
+    equal: () => drawPeers(random, wish.peers ?? starting ?? drawnPeers),
+    mixed: () => drawMixedPeers(seed),
+  }[shape]()
+  // The atlas cannot keep a peer without a disk from losing its data.
+  if (damage === 'survivable' && shape === 'equal') for (const peer of peers) delete peer.ephemeral
+  // Quorum and FIFO queues are on logs only in a cluster of three servers.
+  const hasLogQueues = shape === 'equal' || (shape === 'any' && peers.filter(isServer).length >= 3)
   const quality = {
     delayMs: random.int(1, 40),
     jitterMs: random.int(0, 40),
@@ -66,22 +68,19 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const kinds = wish.workload ?? drawKinds(random)
   const names = peers.map(({ name }) => name)
   const workload = drawWorkload(seed, kinds, peers, safetyMs)
-  const warmsUp = !isFirstDraw && !new Rng(`${seed}/warm-up`).chance(coldShare)
+  const warmsUp = !new Rng(`${seed}/warm-up`).chance(coldShare)
   const span = { names, safetyMs, ...(warmsUp && { warmUpMs: Math.min(warmUpMs, safetyMs / 3) }) }
   const cuts =
-    isFirstDraw || isMixed || !workload.gateways
-      ? []
-      : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
-  const mayUseLog = kinds.includes('commits') && !kinds.includes('selectors') && !isFirstDraw && !isMixed
+    !hasLogQueues || !workload.gateways ? [] : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
+  const mayUseLog = kinds.includes('commits') && !kinds.includes('selectors') && hasLogQueues
   if (mayUseLog && names.length >= 3 && new Rng(`${seed}/orders`).chance(0.5)) workload.hasOrdersOnLog = true
   // Quorum and FIFO queues promise a majority only in a cluster of three members.
   if ((cuts.length > 0 || workload.hasOrdersOnLog) && peers.filter(({ role }) => role !== 'guest').length < 3)
     for (const peer of peers) delete peer.role
-  if (workload.pulsar && !isMixed) cuts.push(...drawIsolation(new Rng(`${seed}/isolation`), workload.pulsar, span))
+  if (workload.pulsar && hasLogQueues) cuts.push(...drawIsolation(new Rng(`${seed}/isolation`), workload.pulsar, span))
   const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   if (wish.faults !== 'none' && (wish.faults?.includes('partition') ?? true)) drawn.push(...cuts)
-  const without = [...(wish.without ?? []), ...(isFirstDraw && wish.faults === undefined ? laterKinds : [])]
-  const faults = drawn.filter(({ kind }) => !without.includes(kind))
+  const faults = drawn.filter(({ kind }) => !wish.without?.includes(kind))
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
   const isAllowed = ({ kind }: FaultEvent) =>
     kind !== 'rollback' ||
@@ -105,11 +104,13 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   if (damage === 'survivable') plan.damage = damage
   if (workload.pulsar && kinds.length === 1)
     plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, confirmTimeoutMs: pulsarTimeoutMs } }
-  const journal = isFirstDraw ? undefined : drawJournal(new Rng(`${seed}/journal`))
+  const journal = drawJournal(new Rng(`${seed}/journal`))
   if (journal) plan.strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, ...journal } }
-  if (!isFirstDraw && new Rng(`${seed}/saturation`).chance(1 / 3)) plan.strain = { ...plan.strain, isSaturated: true }
-  const whole = wish.focus === undefined ? withRouters(withZones(plan)) : focusOn(wish.focus, plan)
-  return isMixed ? withVisits(whole, { hasFaults: wish.faults !== 'none' }) : whole
+  if (new Rng(`${seed}/saturation`).chance(1 / 3)) plan.strain = { ...plan.strain, isSaturated: true }
+  if (wish.focus !== undefined) return focusOn(wish.focus, plan)
+  if (shape === 'equal') return withRouters(withZones(plan))
+  const whole: Plan = shape === 'mixed' ? { ...withRouters(withZones(plan)), mixed: true } : survivableInMemory(plan)
+  return wish.faults === 'none' ? whole : withVisits(whole)
 }
 
 /** Makes half of the runs use the journal, which a peer otherwise does only with many busy logs. */
@@ -172,7 +173,7 @@ function drawPeers(random: Rng, count: number): PeerPlan[] {
     const peer: PeerPlan = { name, join }
     if (random.chance(0.3)) peer.skewMs = random.int(-20_000, 20_000)
     if (random.chance(0.3)) peer.driftPerMille = random.int(-5, 5)
-    if (at > 0 && random.chance(0.03)) peer.ephemeral = true
+    if (at > 0 && random.chance(0.03) && at > 1) peer.ephemeral = true
     if (at > 1 && random.chance(0.05)) peer.role = 'guest'
     return peer
   })

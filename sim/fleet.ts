@@ -15,8 +15,6 @@ const restartMs = 1_000
 export class Fleet {
   readonly world: World
   readonly history: History
-  /** Whether the workload creates logs through a gateway, which needs a majority of the members. */
-  readonly needsMajority: boolean
   readonly #peers = new Map<string, SimPeer>()
   readonly #watchers = new Map<string, DiskWatcher>()
   readonly #onUp: ((peer: SimPeer) => void)[] = []
@@ -26,15 +24,12 @@ export class Fleet {
   constructor(world: World, history: History, { peers, workload }: Pick<Plan, 'peers' | 'workload'>) {
     this.world = world
     this.history = history
-    const { amnesic = [], names, kafka, gateways, metadata } = workload
-    this.needsMajority = Boolean(
-      kafka || metadata || gateways?.queues.some(({ kind }) => kind === 'quorum' || kind === 'fifo'),
-    )
+    const { amnesic = [], names } = workload
     const expectPeers = names?.expectsPeers ? peers.filter(isServer).length : 1
     const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
     const batches = new Map<string, StoredBatch>()
     for (const plan of peers) {
-      const { name, join, role, zone, router, ephemeral, skewMs, driftPerMille } = plan
+      const { name, join, role, zone, router, ephemeral, machine, skewMs, driftPerMille } = plan
       if (router) world.network.behindRouters.add(name)
       const peer = world.addPeer({
         name,
@@ -44,6 +39,7 @@ export class Fleet {
         ...(role === undefined ? {} : { role }),
         ...(zone === undefined ? {} : { zone }),
         ...(ephemeral === undefined ? {} : { ephemeral }),
+        ...(machine === undefined ? {} : { machine }),
         ...(skewMs === undefined ? {} : { skewMs }),
         ...(driftPerMille === undefined ? {} : { driftPerMille }),
       })

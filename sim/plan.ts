@@ -20,6 +20,10 @@ export interface PeerPlan {
   /** If true, the peer is behind a router of its own, and no other peer can dial it. */
   router?: boolean
   ephemeral?: boolean
+  /** Peers with the same machine know when one of them is down. */
+  machine?: string
+  /** When the peer first starts. Default: at once. */
+  startMs?: number
   skewMs?: number
   driftPerMille?: number
 }
@@ -304,8 +308,8 @@ export interface Strain {
 export interface Plan {
   seed: number
   peers: PeerPlan[]
-  /** Set if only some peers are servers, whose disks are the ones that count. The servers get `neverAlone`. */
-  mixed?: { neverAlone: boolean }
+  /** Set if the cluster has many visitors, so that only some peers consume. */
+  mixed?: true
   quality: LinkQuality
   strain?: Strain
   workload: WorkloadPlan
@@ -329,13 +333,15 @@ export type Focus = (typeof focuses)[number]
 
 /** The parts of a plan that the caller chooses. The remaining parts are generated from the seed. */
 export interface Wish {
-  /** The version of the generator. With 1, a seed gives the plan that it gave before version 0.3.0. Default: 2. */
-  draw?: 1 | 2
-  /** Default: `survivable`, or `any` with `draw: 1`. */
+  /** Default: `survivable`. */
   damage?: Plan['damage']
   peers?: number
-  /** `mixed` draws 1, 2, 3 or 5 servers, and up to ten guests or peers in memory. It excludes `peers`. */
-  shape?: 'equal' | 'mixed'
+  /**
+   * The default, `any`, draws 1, 2, 3 or 5 members, with or without disks, that start together or apart. `mixed` draws
+   * as many servers, and up to ten guests or peers in memory. `equal` draws 3 to 20 peers.
+   * With `peers`, the shape is `equal`.
+   */
+  shape?: 'any' | 'equal' | 'mixed'
   seconds?: number
   faults?: readonly FaultKind[] | 'none'
   /** Fault kinds to leave out. A seed then gives the plan that it gave before those kinds existed. */

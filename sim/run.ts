@@ -20,6 +20,7 @@ import { beginFault, type FaultEvent } from './fault/kinds.ts'
 import { SimulatedPeers } from './fault/simulated.ts'
 import { Fleet } from './fleet.ts'
 import { type FaultNote, History, type PeerNote } from './history.ts'
+import { removeWipedPeers } from './operator.ts'
 import type { Plan } from './plan.ts'
 import { type Activity, activityOf, type Histograms, histogramsOf } from './report/gather.ts'
 import { type Stats, statsOf } from './stats.ts'
@@ -121,8 +122,9 @@ class Run {
   async play(): Promise<void> {
     const { world } = this
     const { peers, safetyMs, livenessMs } = this.#plan
-    for (const { name } of peers) {
-      this.#fleet.up(name)
+    for (const { name, startMs } of peers) {
+      if (startMs === undefined) this.#fleet.up(name)
+      else background(world.sleep(startMs).then(() => this.#fleet.up(name)))
       await world.sleep(1)
     }
     background(this.#sample())
@@ -132,6 +134,7 @@ class Run {
     behave()
     this.#faults.heal()
     for (const { name } of peers) this.#fleet.up(name)
+    background(removeWipedPeers(this.#fleet, () => this.#ended))
     await this.#settle(livenessMs, this.#plan.blackout !== true)
     if (this.#plan.blackout && this.#judges.violations.length === 0) await this.#blackout(livenessMs)
     for (const { name, disk } of this.#fleet.peers) this.#evidence.files.set(name, new Set(disk.paths()))

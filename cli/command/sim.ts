@@ -40,7 +40,7 @@ export function addSim(program: Command): void {
     .description('Simulate a cluster under faults, and check its guarantees.')
     .option(
       '--peers <n>',
-      `the number of peers (default: ${realPeers} with --real, otherwise 3 to 20, chosen by the seed)`,
+      `the number of peers (default: ${realPeers} with --real, otherwise as --shape says)`,
       atLeastOne,
     )
     .option(
@@ -64,9 +64,9 @@ export function addSim(program: Command): void {
     .addOption(
       new Option(
         '--shape <shape>',
-        '`mixed` draws 1, 2, 3 or 5 servers, and up to ten guests or peers in memory that come and go (default: equal)',
+        '`any` draws 1, 2, 3 or 5 members, with or without disks, that start together or apart. `mixed` draws as many servers, and up to ten guests or peers in memory that come and go. `equal` draws 3 to 20 peers (default: any)',
       )
-        .choices(['equal', 'mixed'])
+        .choices(['any', 'equal', 'mixed'])
         .conflicts(['real', 'peers']),
     )
     .addOption(

@@ -37,8 +37,6 @@ export interface EndpointsOptions extends Pick<RegistrySync, 'tell'> {
   readonly me: PeerId
   readonly registry: Registry
   readonly presence: Presence
-  /** Returns the members that have a disk, whether they are present or absent. */
-  peers(): PeerId[]
   /** Whether the peer seems to be running. */
   isRunning(peer: PeerId): boolean
   isHeardOf(peer: PeerId): boolean
@@ -51,13 +49,6 @@ export class Endpoints {
   constructor(options: EndpointsOptions) {
     this.me = options.me
     this.#options = options
-  }
-
-  /** If so, the peers that seem to be down may well be running, and this peer may be the one that is cut off. */
-  get isInMinority(): boolean {
-    const { peers, isRunning } = this.#options
-    const all = peers()
-    return 2 * all.filter((peer) => peer === this.me || isRunning(peer)).length < all.length
   }
 
   /** `address` is `HOST:PORT`. */

@@ -4,10 +4,9 @@
  */
 import { markOf } from '../disks/history.ts'
 import type { Publication } from '../history.ts'
-import { isServer } from '../shape.ts'
 import { type Coverage, tally } from './coverage.ts'
 import type { Recorded, Violation } from './judge.ts'
-import { fewestFriends, lagMs, verdictOf } from './server-disks.ts'
+import { type Verdict, verdictOf } from './server-disks.ts'
 
 export interface Confirmation {
   /** Names the message in a violation. */
@@ -17,7 +16,7 @@ export interface Confirmation {
   readonly confirmedAt: number
   /** The number of disks that the client was told of, or has asked for. Default: 1. */
   readonly disks?: number
-  /** Set if the client has chosen a number. By default, a second disk is needed unless the peer is alone. */
+  /** Set if the client has chosen a number. By default, the guarantees give the number. */
   readonly isExact?: boolean
   /** That number. It is 0 if the publish has timed out. */
   readonly asked?: number
@@ -54,12 +53,8 @@ export function copiesCoverage(evidence: Recorded, noun: string, all: readonly C
   const { disks } = evidence.history
   return tally('G1', `${noun} are replicated when confirmed`, all, (each) => {
     if (!disks.isWatched) return 'real disks are not inspected'
-    if (isMixed(evidence)) {
-      const verdict = verdictOf(evidence, each)
-      return verdict === 'kept' || verdict === 'early' ? undefined : verdict
-    }
-    const isLone = !each.isExact && disks.syncedBy(each.mark, each.confirmedAt).length === 1
-    return isLone && !isEarly(evidence, each) ? 'confirmed by a lone peer' : undefined
+    const verdict = judge(evidence, each)
+    return verdict === 'kept' || verdict === 'early' ? undefined : verdict
   })
 }
 
@@ -72,7 +67,6 @@ export function excuseOfLoss(evidence: Recorded, confirmation: Confirmation): st
 /** Returns the reason why a stored message may be lost. A dishonest peer may confirm a copy and never serve it. */
 export function lossOf({ plan, history }: Recorded, mark: string): string | undefined {
   if (plan.damage === 'survivable') {
-    if (plan.mixed === undefined) return undefined
     const isInMemory = (name: string) => plan.peers.some((peer) => peer.name === name && peer.ephemeral)
     const isVolatile = history.disks.syncedBy(mark, history.now).every(({ peer }) => isInMemory(peer))
     return isVolatile && history.disks.lossOf(mark, isInMemory) ? 'only peers in memory had it' : undefined
@@ -81,16 +75,12 @@ export function lossOf({ plan, history }: Recorded, mark: string): string | unde
   return history.disks.lossOf(mark, (peer) => !hostile.includes(peer) && !amnesic.includes(peer))
 }
 
-function isMixed({ plan }: Recorded): boolean {
-  return plan.peers.some(isServer) && !plan.peers.every(isServer)
+function isEarly(evidence: Recorded, confirmation: Confirmation): boolean {
+  return judge(evidence, confirmation) === 'early'
 }
 
-function isEarly(evidence: Recorded, confirmation: Confirmation): boolean {
-  if (isMixed(evidence)) return verdictOf(evidence, confirmation) === 'early'
-  const { mark, at, confirmedAt, disks = 1, isExact } = confirmation
-  const copies = evidence.history.disks.syncedBy(mark, confirmedAt)
-  if (copies.length < disks) return true
-  if (isExact || copies.length > 1) return false
-  const members = evidence.plan.peers.flatMap(({ name, role }) => (role === 'guest' ? [] : name))
-  return !copies.some(({ peer }) => fewestFriends(evidence, peer, members, { from: at - lagMs, to: confirmedAt }) === 0)
+function judge(evidence: Recorded, { mark, at, confirmedAt, disks = 1, isExact, asked }: Confirmation): Verdict {
+  const synced = evidence.history.disks.syncedBy(mark, confirmedAt).map(({ peer }) => peer)
+  if (synced.length < disks) return 'early'
+  return isExact && !asked ? 'kept' : verdictOf(evidence, synced, at, confirmedAt)
 }

@@ -3,6 +3,7 @@ import { markOf, never } from '../disks/history.ts'
 import type { History } from '../history.ts'
 import { type Coverage, tally } from './coverage.ts'
 import type { Evidence, Violation } from './judge.ts'
+import { verdictOf } from './server-disks.ts'
 
 export interface Commit {
   /** The name or the id of the log. */
@@ -29,13 +30,21 @@ export function minorityCommits(evidence: Evidence, commits: readonly Commit[]):
     idsOf(history, log)
       .flatMap((logId) => history.disks.batchesOf(markOf(logId, id)))
       .some((batch) => history.partitions.get(batch.topic)?.hadMajority(batch, confirmedAt))
+  const hadCopies = ({ log, id, confirmedAt }: Commit) => {
+    const synced = idsOf(history, log).flatMap((logId) => history.disks.syncedBy(markOf(logId, id), confirmedAt))
+    const peers = synced.map(({ peer }) => peer)
+    return verdictOf(evidence, peers, confirmedAt, confirmedAt) !== 'early'
+  }
   return commits
     .filter(
-      (commit) => history.disks.isWatched && !hadMajority(commit) && !isLostBy(evidence, commit, commit.confirmedAt),
+      (commit) =>
+        history.disks.isWatched &&
+        !(hadMajority(commit) && hadCopies(commit)) &&
+        !isLostBy(evidence, commit, commit.confirmedAt),
     )
     .slice(0, 5)
     .map(({ log, id, confirmedAt: at }) => {
-      const text = `record ${id} of ${log} was confirmed before a majority of the voters had synced it`
+      const text = `record ${id} of ${log} was confirmed before a majority of the voters, and two members, had synced it`
       return { promise: 'G9', at, text, ids: [id] }
     })
 }

@@ -1,90 +1,81 @@
 /**
- * Checks G1 in a cluster with guests or peers in memory. Only the disks of the servers count, and the sender's own
- * disk. See docs/concepts/guarantees.md, "G1: Durability".
+ * Checks that a confirmation had the copies of the table in docs/concepts/guarantees.md, "What a confirmation means".
+ * Only the servers count, or in a cluster without disks, the members.
  */
-import type { PeerId } from '../../node/index.ts'
+import { limits } from '../../node/index.ts'
 import type { PeerPlan } from '../plan.ts'
-import { isServer } from '../shape.ts'
-import type { Confirmation } from './durability.ts'
+import { holdersOf } from '../shape.ts'
 import type { Recorded } from './judge.ts'
-import { troubleOf } from './trouble.ts'
 
-export type Verdict = 'kept' | 'early' | 'the sender had never met its cluster' | 'the sender was cut off from disks'
+/** The time that a member's news needs to reach the other peers. */
+const newsMs = 2_000
 
-/** The time for which a peer can act on having no friends, after it has found one. */
-export const lagMs = 100
+export type Verdict =
+  | 'kept'
+  | 'early'
+  | 'one member of a pair was known to be down'
+  | 'the other members in memory were gone'
+  | 'no second member had joined yet'
 
-/** A message that a client has repeated through another peer has several senders. */
-export function verdictOf(evidence: Recorded, confirmation: Confirmation): Verdict {
-  const { plan, history } = evidence
-  const names = history.disks.batchesOf(confirmation.mark).map(({ author }) => history.names.get(author))
-  const verdicts = plan.peers
-    .filter(({ name }) => names.includes(name))
-    .map((each) => judge(evidence, each, confirmation))
-  return verdicts.find((each) => each === 'kept') ?? verdicts.find((each) => each !== 'early') ?? 'early'
+/** `synced` names the peers that had the message when it was confirmed. It was sent at `at`. */
+export function verdictOf(evidence: Recorded, synced: readonly string[], at: number, confirmedAt: number): Verdict {
+  const holders = holdersOf(evidence.plan.peers)
+  const [first, ...more] = holders.filter(({ name }) => synced.includes(name))
+  if (first === undefined) return 'early'
+  if (more.length > 0 || holders.length === 1) return 'kept'
+  const others = holders.filter((other) => other !== first)
+  const period = { from: at - newsMs, to: confirmedAt }
+  if (first.join.length === 0 && others.every((other) => lastMetAt(evidence, first, other, period.from) === undefined))
+    return 'no second member had joined yet'
+  if (first.ephemeral)
+    return others.every((other) => isGone(evidence, first, other, period))
+      ? 'the other members in memory were gone'
+      : 'early'
+  const [partner] = others
+  return others.length === 1 && partner !== undefined && wasKnownDown(evidence, first, partner, period)
+    ? 'one member of a pair was known to be down'
+    : 'early'
 }
 
-function judge(evidence: Recorded, sender: PeerPlan, confirmation: Confirmation): Verdict {
-  const { plan, history } = evidence
-  const { mark, at, confirmedAt, disks: told = 1, isExact, asked = 0 } = confirmation
-  const servers = plan.peers.filter(isServer).map(({ name }) => name)
-  const others = servers.filter((name) => name !== sender.name)
-  const holders = history.disks.syncedBy(mark, confirmedAt).map(({ peer }) => peer)
-  const copies = holders.filter((peer) => others.includes(peer)).length
-  const own = Number(!sender.ephemeral)
-  if (holders.length < told || (isExact && !holders.includes(sender.name))) return 'early'
-  const onDisks = copies + own * Number(holders.includes(sender.name))
-  const isStrict = plan.mixed?.neverAlone === true && (!isExact || asked > 0)
-  const isPromised =
-    copies >= Math.min(told - 1, others.length) && (!isStrict || onDisks >= Math.min(2, servers.length))
-  const usual = isExact ? 0 : Math.min(2, own + others.length)
-  if (isPromised && onDisks >= usual) return 'kept'
-  if (isStranger(evidence, sender, confirmation)) return 'the sender had never met its cluster'
-  // A friend that has stopped is still listed while the sender redials it.
-  const isRunning = (name: string) => {
-    const last = history.peerNotes.findLast(
-      (note) => note.peer === name && note.at <= confirmedAt && note.what !== 'lost',
-    )
-    return last?.what === 'started' && last.at <= at - lagMs
-  }
-  const isCutOff =
-    fewestFriends(evidence, sender.name, others.filter(isRunning), { from: at - lagMs, to: confirmedAt }) <= copies &&
-    (plan.mixed === undefined || troubleOf(evidence, [sender.name, ...others], at, confirmedAt) !== undefined)
-  return isPromised && isCutOff ? 'the sender was cut off from disks' : 'early'
+interface Period {
+  readonly from: number
+  readonly to: number
 }
 
-/** Such a sender cannot know its cluster's disks and settings. A sender in memory must have warned of that. */
-function isStranger({ plan, history }: Recorded, sender: PeerPlan, { at, confirmedAt }: Confirmation): boolean {
-  const { name, ephemeral } = sender
-  if (isServer(sender) && plan.mixed?.neverAlone) return false
-  const emptiedAt =
-    history.peerNotes.findLast((note) => note.peer === name && note.what === 'lost' && note.at <= at)?.at ?? 0
-  const events = history.reported.filter((each) => each.peer === name && each.at >= emptiedAt && each.at <= confirmedAt)
-  const isOfServer = (id: PeerId) => plan.peers.some((peer) => isServer(peer) && peer.name === history.names.get(id))
-  const hasMet = events.some(
-    ({ event, at: metAt }) => event.type === 'friend-joined' && isOfServer(event.peer) && metAt < confirmedAt - lagMs,
+/** Whether the other peer had stopped on the same machine, and the two peers had not met again before the period. */
+function wasKnownDown(evidence: Recorded, peer: PeerPlan, other: PeerPlan, { from, to }: Period): boolean {
+  if (peer.machine === undefined || peer.machine !== other.machine) return false
+  const stoppedAt = evidence.history.peerNotes.findLast(
+    (note) => note.peer === other.name && note.at <= to && ['killed', 'power'].includes(note.what),
+  )?.at
+  const metAt = lastMetAt(evidence, peer, other, from)
+  return stoppedAt !== undefined && (metAt === undefined || metAt <= stoppedAt || isDisturbed(evidence, metAt, to))
+}
+
+function isGone(evidence: Recorded, peer: PeerPlan, other: PeerPlan, period: Period): boolean {
+  const metAt = lastMetAt(evidence, peer, other, period.from)
+  if (metAt === undefined || wasKnownDown(evidence, peer, other, period)) return true
+  const { names, reported } = evidence.history
+  const leftAt = reported.findLast(
+    ({ peer: by, at, event }) =>
+      by === peer.name && at <= period.to && event.type === 'friend-left' && names.get(event.peer) === other.name,
+  )?.at
+  return leftAt !== undefined && leftAt >= metAt && period.to - leftAt > limits.memberAbsentMs / 2
+}
+
+function lastMetAt({ history }: Recorded, peer: PeerPlan, other: PeerPlan, before: number): number | undefined {
+  return history.reported.findLast(
+    ({ peer: by, at, event }) =>
+      by === peer.name &&
+      at <= before &&
+      event.type === 'friend-joined' &&
+      history.names.get(event.peer) === other.name,
+  )?.at
+}
+
+/** A fault can end a meeting before the peers have exchanged a word. */
+function isDisturbed({ history }: Recorded, metAt: number, to: number): boolean {
+  return history.faults.some(
+    ({ event, at, endedAt = to }) => event.kind !== 'skew' && at <= metAt + newsMs && endedAt >= metAt,
   )
-  return !hasMet && (!ephemeral || events.some(({ event }) => event.type === 'not-joined'))
-}
-
-/** Returns the smallest number of friends that the peer had among the named peers at any moment of the period. */
-export function fewestFriends(
-  { history }: Recorded,
-  peer: string,
-  among: readonly string[],
-  { from, to }: { from: number; to: number },
-): number {
-  const startedAt =
-    history.peerNotes.findLast((note) => note.peer === peer && note.what === 'started' && note.at <= to)?.at ?? 0
-  const friends = new Set<string>()
-  let fewest = Number.POSITIVE_INFINITY
-  for (const { peer: by, at, event } of history.reported) {
-    if (by !== peer || at < startedAt || at > to) continue
-    if (at >= from) fewest = Math.min(fewest, friends.size)
-    if (event.type === 'friend-left') friends.delete(event.peer)
-    if (event.type !== 'friend-joined') continue
-    const name = history.names.get(event.peer)
-    if (name === undefined || among.includes(name)) friends.add(event.peer)
-  }
-  return Math.min(fewest, friends.size)
 }

@@ -9,6 +9,7 @@ import { type Extent, topicOf } from '../disks/watcher.ts'
 import type { Fleet } from '../fleet.ts'
 import { stateDamaged, wiped } from '../history.ts'
 import type { Plan } from '../plan.ts'
+import { isServer } from '../shape.ts'
 
 /** A part of one file, the state database, or all of the disk's data. A wipe also takes the peer's identity. */
 type Damage = Extent | 'state' | 'rollback' | 'wipe'
@@ -75,12 +76,12 @@ export class Atlas {
 
   /** The old identity of a wiped peer stays an arbiter, and a peer with a damaged state has lost its promises. */
   #leavesCouncil(peer: string, damage: Damage): boolean {
-    const { history, needsMajority } = this.#fleet
+    const { history } = this.#fleet
     const notes = [...history.peerNotes, { peer, text: damage === 'wipe' ? wiped : stateDamaged }]
     const wipes = notes.filter(({ text }) => text === wiped)
     const damaged = new Set(notes.filter(({ text }) => text === stateDamaged).map((note) => note.peer))
-    const council = Math.min(councilMax, this.#plan.peers.filter(({ role }) => role !== 'guest').length)
-    return !(needsMajority || history.partitions.size > 0) || 2 * (wipes.length + damaged.size) < council
+    const council = Math.min(councilMax, this.#plan.peers.filter(isServer).length)
+    return 2 * (wipes.length + damaged.size) < council
   }
 
   /** The old identity of a wiped peer stays a voter in quorum groups. */

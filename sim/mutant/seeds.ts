@@ -69,7 +69,7 @@ async function verdictOf(seed: number, runKind: RunKind): Promise<SeedVerdict> {
   }
   const wish = runKind === 'usual' ? wishOf(seed) : sharedWishOf(seed, runKind)
   // The atlas would withhold the damage that exposes a missing copy.
-  const { ok, violations } = await runPlan(drawPlan(seed, { ...wish, damage: 'any' }))
+  const { ok, violations } = await runPlan(drawPlan(seed, { ...wish, shape: 'equal', damage: 'any' }))
   const [first] = violations
   return { seed, ok, text: first === undefined ? '' : `${first.promise}: ${first.text}` }
 }

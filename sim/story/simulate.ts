@@ -29,6 +29,8 @@ export interface SimulatedPeerOptions
   isHub?: boolean
   /** If true, the peer keeps its data only in memory, so a crash loses all of it. */
   ephemeral?: boolean
+  /** Peers with the same machine know when one of them is down. Default: each peer has a machine of its own. */
+  machine?: string
   /** The offset of the peer's clock in ms, and its drift in ms per second. Both default to 0. */
   skewMs?: number
   driftPerMille?: number

@@ -4,7 +4,7 @@ import * as relayLibrary from '@libp2p/circuit-relay-v2'
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
 import { MemoryLevel } from 'memory-level'
-import type { Ports, StateChange, StateLevel, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
+import type { Lock, Ports, StateChange, StateLevel, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
 import { type Entry, openEntry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
 import type { Peer, PeerEvent, PeerOptions } from '../../node/index.ts'
@@ -24,6 +24,8 @@ export interface SimPeerOptions extends Omit<PeerOptions, 'data' | 'listen' | 'j
   /** If true, the peer accepts the links of other meshes. */
   isHub?: boolean
   ephemeral?: boolean
+  /** Peers with the same machine see at once when one of them is down. By default, each peer has its own. */
+  machine?: string
   /** The peers whose addresses this peer is given at startup. */
   join?: readonly { address: string }[]
   /** The offset of the peer's clock in ms, and its drift in ms per second. */
@@ -98,6 +100,7 @@ export class SimPeer {
   #run: Run | undefined
   #peer: Peer | undefined
   #runs = 0
+  #lock: Lock | undefined
 
   constructor(world: World, name: string, options: SimPeerOptions) {
     this.world = world
@@ -154,6 +157,7 @@ export class SimPeer {
       name: _,
       isNamed,
       isHub,
+      machine: _machine,
       ephemeral = false,
       join = [],
       skewMs: __,
@@ -183,6 +187,7 @@ export class SimPeer {
     if (this.#run === undefined) return
     this.world.network.crash(this.#run, how)
     this.disk.crash(how)
+    this.#lock?.release()
     this.#run = undefined
     this.#peer = undefined
   }
@@ -258,6 +263,7 @@ export class SimPeer {
       random: { float: () => run.random.float(), bytes: (count) => this.#bytes(run, count) },
       disk,
       openState: () => this.#openState(run),
+      lock: async () => this.#takeLock(run),
       network: () => ({
         transports: [this.world.network.transport(run) as never],
         connectionEncrypters: [plaintext()],
@@ -269,6 +275,13 @@ export class SimPeer {
       isBusy: () => this.world.strain.pauses !== undefined,
       tracer: { arrived: (batch) => this.onBatch?.(batch) },
     }
+  }
+
+  #takeLock(run: Run): Lock | undefined {
+    const { machine } = this.options
+    if (machine === undefined || run !== this.#run) return undefined
+    this.#lock = this.world.locks.take(machine, run)
+    return this.#lock
   }
 
   /** Fails the simulation if a background task has failed, or was still running when its peer closed. */

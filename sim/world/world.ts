@@ -6,6 +6,7 @@
 import { limits } from '../../node/index.ts'
 import { catchBackground } from '../background.ts'
 import type { Strain } from '../plan.ts'
+import { SimLocks } from './locks.ts'
 import { type LinkQuality, SimNetwork } from './network.ts'
 import { SimPeer, type SimPeerOptions } from './peer.ts'
 import { Rng } from './random.ts'
@@ -32,6 +33,7 @@ const usualQuality: LinkQuality = { delayMs: 5, jitterMs: 20, bytesPerSecond: 10
 
 export class World {
   readonly time = new VirtualTime()
+  readonly locks = new SimLocks(this.time)
   readonly random: Rng
   readonly network: SimNetwork
   readonly peers: SimPeer[] = []

@@ -39,19 +39,20 @@ test('a loss is excused only if the promised copies existed, and all were destro
   assert.equal(judge(11, ['a', 'b']), [1, undefined])
 })
 
-test('one disk is excused while the other server is down, but not while it runs, or with neverAlone', () => {
-  const judge = (what: string, neverAlone: boolean) => {
+test('one disk is excused only if the other member of a pair has died on the same machine', () => {
+  const judge = (what: string, machine?: string, more = []) => {
     const { history, evidence } = new Made()
-    Object.assign(evidence.plan, { peers: [{ name: 'a' }, { name: 'b' }], mixed: { neverAlone } })
+    const peers = ['a', 'b', ...more].map((name) => ({ name, machine, join: ['a'] }))
+    Object.assign(evidence.plan, { peers })
     history.names.set('A', 'a').set('B', 'b')
-    history.disks.mark('m', { ...batchOn({ a: 1_000 }), author: 'A' })
     history.reported.push({ peer: 'a', at: 1, event: { type: 'friend-joined', peer: 'B' } })
-    history.peerNotes.push({ peer: 'b', at: 900, what })
-    return verdictOf(evidence, { mark: 'm', at: 1_000, confirmedAt: 1_010 })
+    history.peerNotes.push({ peer: 'b', at: 9_000, what })
+    return verdictOf(evidence, ['a'], 10_000, 10_010)
   }
-  assert.is(judge('killed', false), 'the sender was cut off from disks')
-  assert.is(judge('started', false), 'early')
-  assert.is(judge('killed', true), 'early')
+  assert.is(judge('killed', 'laptop'), 'one member of a pair was known to be down')
+  assert.is(judge('started', 'laptop'), 'early')
+  assert.is(judge('killed'), 'early')
+  assert.is(judge('killed', 'laptop', ['c']), 'early')
 })
 
 test('a partition is lost when half of its voters are damaged at once, and not after a repair', () => {

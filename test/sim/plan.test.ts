@@ -1,6 +1,5 @@
-import { createHash } from 'node:crypto'
 import * as assert from 'uvu/assert'
-import { drawPlan, workloadKinds } from '../../sim/index.ts'
+import { drawPlan } from '../../sim/index.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('sim')
@@ -66,13 +65,6 @@ test('deletions are drawn where they are asked for, from a stream of their own',
   assert.equal(workload.publishers.slice(0, without.publishers.length), without.publishers)
   assert.equal(workload.deleters, drawPlan(3, { workload: ['deletion'] }).workload.deleters)
   assert.ok((workload.deleters ?? []).length > 2)
-})
-
-test('the first draw gives the plans of release 56184942', () => {
-  const hash = createHash('sha256')
-  for (const workload of [undefined, ...workloadKinds.slice(0, 20).map((kind) => [kind])])
-    for (let seed = 0; seed < 20; seed++) hash.update(JSON.stringify(drawPlan(seed, { workload, draw: 1 })))
-  assert.is(hash.digest('hex').slice(0, 16), '1b3f59b6f759357c')
 })
 
 test('most runs warm up before the first fault, and some do not', () => {

@@ -63,7 +63,8 @@ for (const [seed, name] of [
 ] as const)
   test(
     name,
-    async () => void (await passing(drawPlan(seed, { seconds: 20, workload: ['shares'], damage: 'any' }))),
+    async () =>
+      void (await passing(drawPlan(seed, { shape: 'equal', seconds: 20, workload: ['shares'], damage: 'any' }))),
     patient,
   )
 

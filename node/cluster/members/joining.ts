@@ -43,16 +43,16 @@ type State = 'trying' | 'waiting' | 'refused' | 'joined'
 
 export class Joining {
   readonly #options: JoiningOptions
-  readonly #since: number
+  /** Undefined until this peer has begun to dial its list, which is empty before then. */
+  #since: number | undefined
   #state: State
   #failures = 0
   #failed: FailedHandshake | undefined
   #endWarning: (() => void) | undefined
 
   constructor(options: JoiningOptions) {
-    const { clock, members, presence } = options
+    const { members, presence } = options
     this.#options = options
-    this.#since = clock.now()
     if (members.entries.isFounded(members.me)) presence.setJoining(undefined)
     this.#state = members.isAdmitted ? 'joined' : 'trying'
   }
@@ -68,6 +68,11 @@ export class Joining {
     return new GrapevineError('JoinRefused', message, { address: this.#failed.address })
   }
 
+  start(): void {
+    this.#since = this.#options.clock.now()
+    this.update()
+  }
+
   onHandshakeFailed(failed: FailedHandshake): void {
     this.#failed = failed
     this.#failures++
@@ -75,9 +80,9 @@ export class Joining {
 
   /** Call this regularly, and when a peer appears. */
   update(): void {
-    if (this.#state === 'joined') return
+    if (this.#state === 'joined' || this.#since === undefined) return
     const { members, presence } = this.#options
-    const state = this.#findState()
+    const state = this.#findState(this.#options.clock.now() - this.#since)
     if (state !== 'joined') presence.setJoining(this.#hasReached() ? 'reached' : 'seeking')
     if (state === this.#state) return
     this.#state = state
@@ -115,10 +120,9 @@ export class Joining {
     return `${address} ${reason}${cause === 'greeting' ? ', or has rotated its secret' : ''}. ${advice}`
   }
 
-  #findState(): State {
-    const { clock, mayReachJoin, list } = this.#options
+  #findState(waitedMs: number): State {
+    const { mayReachJoin, list } = this.#options
     if (this.#isAdmitted() || this.#mayFound()) return 'joined'
-    const waitedMs = clock.now() - this.#since
     if (waitedMs < limits.joinWaitMsMin) return 'trying'
     if (this.#failures >= limits.joinHandshakesMax && !this.#isAnswered()) return 'refused'
     const isHopeful = mayReachJoin() || list().others.some(({ state }) => state === 'trying')

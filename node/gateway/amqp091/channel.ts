@@ -448,7 +448,8 @@ export class Channel {
 }
 
 function isChange(method: Method): boolean {
-  return expectsAnswer(method) && /^(queue|exchange)\./.test(method.name)
+  const isPassive = 'passive' in method.fields && method.fields.passive
+  return expectsAnswer(method) && /^(queue|exchange)\./.test(method.name) && !isPassive
 }
 
 /** Whether the client waits for the method's outcome, and so repeats the method elsewhere if it gives up. */

@@ -89,28 +89,17 @@ export class Cluster {
     const leader = await scope.coordinator.locate()
     const nodes = this.nodes(ends)
     // During an election, any other broker may be the one that has failed.
-    if (leader === undefined) return this.elsewhere() ?? nodes[0]
+    if (leader === undefined) return nodes[0]
     const real = nodes.find(({ nodeId }) => nodeId === nodeIdOf(leader))
     return real ?? nodes.reduce((a, b) => (b.nodeId < a.nodeId ? b : a))
   }
 
-  /** Lists the brokers that have just become unreachable, or in a minority, all unreachable brokers. */
+  /** Lists the brokers that have just become unreachable. */
   departed(): Node[] {
     const { host, port } = this.#advertised ?? {}
-    const withinMs = this.options.broker.endpoints.isInMinority ? Number.POSITIVE_INFINITY : undefined
-    return (this.#departures?.recent(withinMs) ?? [])
+    return (this.#departures?.recent() ?? [])
       .map(this.#nodeOf)
       .filter((node) => node.host !== host || node.port !== port)
-  }
-
-  /**
-   * In a minority, returns a broker that may be in the majority. A client that is told of no leader asks the same
-   * broker again, and would stay for the whole network partition. The choice changes, because that broker may be down.
-   */
-  elsewhere(): Node | undefined {
-    const { endpoints, clock } = this.options.broker
-    const others = endpoints.isInMinority ? this.departed() : []
-    return others[Math.floor(clock.now() / limits.kafkaMetadataMs) % others.length]
   }
 
   /** Resolves with null while the cluster has no majority to agree on its id. */

@@ -4,7 +4,7 @@
  * always sent in the order of the requests.
  */
 import { limits } from '../../base/limits.ts'
-import { type ClientConnection, type Conversation, type ConversationStatus, minorityReason } from '../kit/connection.ts'
+import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
 import { apis } from './apis.ts'
 import { type ApiName, type Request, type Response, readRequest, responseFrame } from './codec.ts'
 import { codes } from './errors.ts'
@@ -84,10 +84,6 @@ export class Connection implements Conversation {
 
   renew(now: number): void {
     if (this.#pending.length === 0 && now - this.#activeAt > limits.kafkaIdleMs) this.#client.end()
-    // A request that began before this peer was cut off would hold its client until the client's own timeout.
-    const isStuck = now - (this.#pending[0]?.arrivedAt ?? now) > limits.kafkaMetadataMs
-    if (isStuck && !this.#closing.signal.aborted && this.#cluster.elsewhere() !== undefined)
-      this.#client.force(minorityReason)
   }
 
   describe(): ConversationStatus {

@@ -27,9 +27,9 @@ export class Departures {
   }
 
   /** Omits a peer whose address now belongs to a running peer. */
-  recent(withinMs: number = limits.kafkaDepartedMs): Endpoint[] {
+  recent(): Endpoint[] {
     const all = this.#look()
-    const since = this.#clock.now() - withinMs
+    const since = this.#clock.now() - limits.kafkaDepartedMs
     const inUse = new Set(all.filter(({ isRunning }) => isRunning).map(({ address }) => address))
     return all.filter(({ peer, address }) => !inUse.has(address) && this.#lastSeen(peer) > since)
   }

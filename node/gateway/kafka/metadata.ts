@@ -32,12 +32,12 @@ export const metadataHandlers: Handlers<
     const finding = each(asked, (ref) => attempt(() => findOrCreate(session, ref, request.allowAutoTopicCreation)))
     const [clusterId, found] = await Promise.all([cluster.id(scope), finding])
     const nodes = cluster.nodes(client.ends)
-    const [brokers, elsewhere] = [[...nodes, ...cluster.departed()], cluster.elsewhere()]
+    const brokers = [...nodes, ...cluster.departed()]
     const topics = found.map((log, at) =>
       isFailure(log)
         ? { ...asked[at], errorCode: log.errorCode }
         : {
-            ...describe(log, { nodes, elsewhere }, 0, log.partitions),
+            ...describe(log, nodes, 0, log.partitions),
             ...(request.includeTopicAuthorizedOperations && { topicAuthorizedOperations: operationsOn(log) }),
           },
     )
@@ -76,7 +76,7 @@ export const metadataHandlers: Handlers<
         continue
       }
       const to = Math.max(from, Math.min(log.partitions, from + room))
-      const { partitions, ...topic } = describe(log, { nodes }, from, to)
+      const { partitions, ...topic } = describe(log, nodes, from, to)
       const shown = partitions.map((partition) => ({ ...partition, eligibleLeaderReplicas: [], lastKnownElr: [] }))
       topics.push({ ...topic, partitions: shown, topicAuthorizedOperations: operationsOn(log) })
       if (to < log.partitions) return { topics, nextCursor: { topicName: name, partitionIndex: to } }
@@ -118,14 +118,8 @@ async function findOrCreate(session: Session, ref: TopicRef, mayCreate: boolean)
   return cluster.createOnFirstUse(scope, name, newTopicOf(session, new Map()))
 }
 
-interface Brokers {
-  readonly nodes: readonly [Node, ...Node[]]
-  /** The leader to name for a partition that has no majority on this side. */
-  readonly elsewhere?: Node | undefined
-}
-
 /** Describes the partitions from `from` up to `to`. The leader is the real leader, a voter, or else this peer. */
-function describe(log: BrokerLog, { nodes, elsewhere }: Brokers, from: number, to: number) {
+function describe(log: BrokerLog, nodes: readonly [Node, ...Node[]], from: number, to: number) {
   const listed = new Set(nodes.map(({ nodeId }) => nodeId))
   const partitions = Array.from({ length: to - from }, (_, at) => {
     const partition = log.partition(from + at)
@@ -136,7 +130,6 @@ function describe(log: BrokerLog, { nodes, elsewhere }: Brokers, from: number, t
     const offlineReplicas = voters.filter(({ isThere }) => !isThere).map(({ peer }) => nodeIdOf(peer))
     if (partition?.isOffline) {
       const replicas = { replicaNodes: [...running, ...offlineReplicas], isrNodes: running, offlineReplicas }
-      if (elsewhere !== undefined) return { partitionIndex: from + at, leaderId: elsewhere.nodeId, ...replicas }
       return { partitionIndex: from + at, errorCode: codes.LEADER_NOT_AVAILABLE, leaderId: -1, ...replicas }
     }
     const isrNodes = [...new Set([leaderId, ...running])].slice(0, Math.max(1, running.length))

@@ -133,7 +133,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     this.blocks = new Blocks(this)
     this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.view))
     this.run = Math.floor(clock.now())
-    this.copies = new Copies(this, options.members)
+    this.copies = new Copies(this, options)
     this.placements = new Placements(options)
     this.rebalancer = new Rebalancer(this, options)
     this.#shedding = new Shedding(this, options)
@@ -293,6 +293,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       },
       roundTripMs: () => this.roundTripMs(this.votersOf(topic)),
       noMajority: () => this.noMajority(topic, log),
+      advice: () => this.#options.secondDisk.advice(),
       onCommitted: (end) => this.reads.onCommitted(topic, end),
     })
     return appender

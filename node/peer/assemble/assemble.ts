@@ -104,8 +104,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   onClose(() => usage.close())
   const isRunning = (peer: PeerId) => !members.isUnreachable(peer) && !logs.hasLost(peer)
   const isHeardOf = (peer: PeerId) => logs.remotes?.isHeardByOthers(peer) === true
-  const peers = () => members.entries.peers()
-  const endpoints = new Endpoints({ me: host.id, registry: entries, presence, peers, isRunning, isHeardOf, tell })
+  const endpoints = new Endpoints({ me: host.id, registry: entries, presence, isRunning, isHeardOf, tell })
   const latestOutageAt = () => {
     const silenceAt = clock.now() - (logs.remotes?.calmMs() ?? Number.POSITIVE_INFINITY)
     return members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), silenceAt)
@@ -199,6 +198,7 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   }
   for (const address of options.join) friends.join(address)
   await discover(assembly, modules)
+  modules.joining.start()
   onClose(modules.presence.onChange(modules.pair.look))
   modules.pair.look()
   membership.catchUp.resume()

@@ -1,9 +1,10 @@
 /** Generates a random log, with the applications that append to it and read it. */
 import type { LogChangePlan, LogPlan, PeerPlan } from '../../plan.ts'
+import { holdersOf } from '../../shape.ts'
 import type { Rng } from '../../world/random.ts'
 
 export function drawLog(random: Rng, peers: readonly PeerPlan[], safetyMs: number): LogPlan {
-  const lasting = peers.filter(({ ephemeral, role }) => !ephemeral && role !== 'guest').map(({ name }) => name)
+  const lasting = holdersOf(peers).map(({ name }) => name)
   const names = peers.map(({ name }) => name)
   const writers = random.sample(lasting, random.int(1, 3))
   const plan: LogPlan = {

@@ -227,20 +227,20 @@ test(
 )
 
 test(
-  'the first claim waits for the expected number of peers',
+  'the first claim waits for a majority of the expected peers',
   () =>
     withMesh(
       2,
       async ({ hosts: [a], add }) => {
         assert.equal(await claim(a, 'name', { timeoutMs: 10_000 }), {
           outcome: 'unknown',
-          missing: ['1 of 3 expected peers'],
+          missing: ['the other members'],
         })
         const claiming = claim(a, 'name')
         await add()
         assert.is((await claiming).outcome, 'won')
       },
-      { options: { expectPeers: 3 } },
+      { options: { expectPeers: 5 } },
     ),
   slow,
 )

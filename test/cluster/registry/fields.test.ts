@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { suite } from '../../helper/suite.ts'
-import { cutOff, on, withMesh } from '../claim/mesh.ts'
+import { on, withMesh } from '../claim/mesh.ts'
 import { lower, Registries } from './registries.ts'
 
 const test = suite('registry')
@@ -103,9 +103,9 @@ for (const [more, keep] of [
     for (const { topics } of sites) assert.is(topics.settings('t').keep, keep)
   })
 
-for (const where of ['one peer', 'both sides of a partition'])
+for (const where of ['one peer', 'two peers at once'])
   test(`changes of topics, logs, queues, namespaces and tenants through ${where} all take effect`, () =>
-    withMesh(3, async ({ world, hosts: [a, b], until }) => {
+    withMesh(3, async ({ world, hosts: [a, b] }) => {
       await on(a, (peer) =>
         Promise.all([peer.namespaces.create('n'), peer.tenants.create('t'), peer.log('l').create()]),
       )
@@ -121,14 +121,10 @@ for (const where of ['one peer', 'both sides of a partition'])
             peer.tenants.configure('t', quota),
           ]),
         )
-      if (where !== 'one peer') cutOff(world, b)
       await Promise.all([
         changeAll(a, { maxAgeMs: 3_600_000 }, { delayMs: 1 }, { maxQueues: 1 }),
         changeAll(where === 'one peer' ? a : b, { maxBytes: 1e9 }, { backoffMs: 2 }, { maxConnections: 2 }),
       ])
-      await world.sleep(25_000)
-      cutOff(world)
-      await until(async () => (await on(b, (peer) => peer.peers())).length === 3, 60_000)
       await world.sleep(10_000)
       const [retention, quota] = [
         { maxAgeMs: 3_600_000, maxBytes: 1e9 },

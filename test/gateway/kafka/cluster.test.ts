@@ -26,17 +26,17 @@ async function reassign(peers, clients) {
   const ids = peers.map(({ id }) => nodeIdOf(id))
   const first = nodeIdOf((await peers[0].log('r').status()).state[0].voters[0].peer)
   const others = ids.filter((id) => id !== first)
-  for (const wrong of [[], [first, first, others[0]], [first, others[0], 7], [first, others[0]]])
+  for (const wrong of [[], [first], [first, first, others[0]], [first, others[0], 7], [first, others[0]]])
     assert.is(await assign(wrong), 'INVALID_REPLICA_ASSIGNMENT', `${wrong}`)
-  assert.is(await assign(ids, { allowReplicationFactorChange: false }), 'INVALID_REPLICATION_FACTOR')
+  assert.is(await assign([first], { allowReplicationFactorChange: false }), 'INVALID_REPLICATION_FACTOR')
   assert.is(await assign(ids, { partitionIndex: 2 }), 'UNKNOWN_TOPIC_OR_PARTITION')
-  assert.equal([await assign([first]), await assign(null), await pending()], ['OK', 'NO_REASSIGNMENT_IN_PROGRESS', []])
+  assert.equal([await assign(ids), await assign(null), await pending()], ['OK', 'NO_REASSIGNMENT_IN_PROGRESS', []])
 
   const isListed = (replicas) => async () =>
     (await pending()).length === 0 &&
     (await Promise.all(clients.map(replicasOf))).every(([each]) => isDeepStrictEqual(each, replicas))
-  assert.is(await assign([others[0]]), 'OK')
-  await until(isListed([others[0]]), 30_000, 'the replica to move')
+  assert.is(await assign([...others, first]), 'OK')
+  await until(isListed([...others, first]), 30_000, 'the order to change')
   assert.is(await assign([first, ...others]), 'OK')
   await until(isListed([first, ...others]), 30_000, 'the reassignment to end')
   const topicPartitions = [{ topic: 'r', partitions: [0] }]
@@ -46,7 +46,7 @@ async function reassign(peers, clients) {
   assert.is(await assign([first]), 'INVALID_REPLICA_ASSIGNMENT')
   assert.is(await alter(admin, 'broker', String(first), { 'leader.replication.throttled.rate': null }), 'OK')
   const counts = async () => (await replicasOf(admin)).map(({ length }) => length).join()
-  await until(async () => (await counts()) === '3,1', 30_000, 'three replicas of one partition')
+  await until(async () => (await counts()) === '3,3', 30_000, 'three replicas, although one was asked for')
   await peers[ids.indexOf(first)].close()
   const survivor = clients[ids.indexOf(others[0])]
   await until(async () => (await produce(survivor, 'r', [{ key: 'b', value: '2' }])) === 'OK', 30_000, 'a new leader')
@@ -54,7 +54,7 @@ async function reassign(peers, clients) {
 }
 
 test(
-  'brokers have racks and sizes, list each group once, keep concurrent changes of configs, and add replicas',
+  'brokers have racks and sizes, list each group once, keep concurrent changes of configs, and reorder replicas',
   async ({ use }) => {
     const first = await peerOf(use, { zone: 'a' })
     const join = await addressesOf(first)

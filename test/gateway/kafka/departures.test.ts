@@ -2,9 +2,10 @@ import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import type { PeerId } from '../../../node/base/types.ts'
 import { Departures } from '../../../node/gateway/kafka/departures.ts'
+import { codes } from '../../../node/gateway/kafka/errors.ts'
 import { encodeBlock, openKafka } from '../../../node/streams.ts'
 import { Connection } from '../../../sim/workload/kafka/connection.ts'
-import { cutOff, on } from '../../cluster/claim/mesh.ts'
+import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 import { leaderFirst, random, withGateways } from '../simulated.ts'
@@ -36,29 +37,7 @@ test('a peer that has just started lists the Kafka brokers that it has not met y
 })
 
 test(
-  'a peer that is cut off sends Kafka clients to each of the other brokers, however long the cut lasts',
-  () =>
-    withGateways(openKafka, async (tools) => {
-      const { world, brokers } = tools
-      for (const { host, cluster } of brokers) await on(host, () => cluster.advertise(`${host.name}:9092`))
-      const [alone, ...others] = await leaderFirst(tools, 'orders')
-      cutOff(world, alone.host)
-      await world.sleep(12_000)
-      const [connection, named] = [new Connection(alone, random), new Set()]
-      for (let turn = 0; turn < 8; turn++) {
-        const { brokers: listed, topics } = await connection.call(['metadata', 9], { topics: null }, 30_000)
-        const [{ leaderId, errorCode }] = topics[0].partitions
-        assert.equal([listed.length, errorCode], [3, 0])
-        named.add(leaderId)
-        await world.sleep(4_300)
-      }
-      assert.equal([...named].sort(), others.map(({ cluster }) => cluster.nodeId).sort())
-    }),
-  { deadlineMs: 240_000 },
-)
-
-test(
-  'a peer that is cut off closes the connections on which requests wait, long before the clients give up',
+  'a peer that is cut off closes its connections, long before the clients give up',
   () =>
     withGateways(openKafka, async (tools) => {
       const { world, brokers } = tools
@@ -77,7 +56,7 @@ test(
       }
       const producing = waiting.call(['produce', 9], request, 60_000)
       await world.sleep(15_000)
-      assert.equal([waiting.isClosed, idle.isClosed, await producing], [true, false, undefined])
+      assert.equal([waiting.isClosed, idle.isClosed, await producing], [true, true, undefined])
     }),
   { deadlineMs: 240_000 },
 )
@@ -94,6 +73,45 @@ test(
       await world.sleep(limits.kafkaDepartedMs + 15_000)
       const { brokers: listed } = await new Connection(a, random).call(['metadata', 9], { topics: null }, 30_000)
       assert.is(listed.length, 3)
+    }),
+  { deadlineMs: 240_000 },
+)
+
+test(
+  'a partition that has lost two of its replicas has no leader, and the other partitions still work',
+  () =>
+    withMesh(5, async ({ world, hosts }) => {
+      const { listener } = await on(hosts[0], (peer) => openKafka({ peer }))
+      const log = (act) => on(hosts[0], (peer) => act(peer.log('orders', { partitions: 20 })))
+      await log((orders) => orders.create())
+      await world.sleep(5_000)
+      const { state } = await log((orders) => orders.status())
+      const dead = hosts.slice(3).map(({ peer }) => peer.id)
+      const losses = state.map(({ voters }) => voters.filter(({ peer }) => dead.includes(peer)).length)
+      for (const host of hosts.slice(3)) host.crash('killed')
+      await world.sleep(20_000)
+      const broker = { host: hosts[0], isUp: () => true, accept: (stream) => listener.accept(stream) }
+      const connection = new Connection(broker, random)
+      const offline = state.findIndex(
+        ({ voters }, at) => losses[at] === 2 && voters.some(({ peer }) => peer === hosts[0].peer.id),
+      )
+      const { topics } = await connection.call(['metadata', 9], { topics: null }, 30_000)
+      const { leaderId, errorCode } = topics[0].partitions[offline]
+      assert.equal([leaderId, errorCode], [-1, codes.LEADER_NOT_AVAILABLE])
+      const record = { offset: 0, time: Date.now(), key: null, value: Buffer.from('a'), headers: [] }
+      const records = encodeBlock([record], { first: 0, next: 1 })
+      const partitionData = [offline, losses.indexOf(1)].map((index) => ({ index, records }))
+      const request = {
+        transactionalId: null,
+        acks: -1,
+        timeoutMs: 30_000,
+        topicData: [{ name: 'orders', partitionData }],
+      }
+      const { partitionResponses } = (await connection.call(['produce', 9], request, 60_000)).responses[0]
+      assert.equal(
+        partitionResponses.map((response) => response.errorCode),
+        [codes.NOT_LEADER_OR_FOLLOWER, 0],
+      )
     }),
   { deadlineMs: 240_000 },
 )

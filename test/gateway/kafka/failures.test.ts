@@ -76,31 +76,6 @@ test("an application's null is a tombstone in a compacted topic", async ({ use }
 })
 
 test(
-  'a partition whose only replica has stopped has no leader, and the other partitions still work',
-  async ({ use }) => {
-    const peers = await meshOf(use, 3)
-    await acquainted(peers)
-    const { client } = await clientOf(use, peers[0], { numPartitions: 30 })
-    const votersOf = async () => (await peers[0].log(name).status()).state.map(({ voters }) => voters[0]?.peer)
-    await until(async () => (await votersOf()).includes(peers[2].id), 60_000, 'the voters to spread')
-    const voters = await votersOf()
-    await peers[2].close()
-    const leadersOf = async () => (await client.send('metadata', { topics: [{ name }] }, 9)).topics[0].partitions
-    const offline = voters.indexOf(peers[2].id)
-    await until(async () => (await leadersOf())[offline].leaderId === -1, 60_000, 'the partition to be offline')
-    assert.is((await leadersOf())[offline].errorCode, codes.LEADER_NOT_AVAILABLE)
-    const partitionData = [offline, voters.indexOf(peers[0].id)].map((index) => ({ index, records: batchOf([{}]) }))
-    const produce = { acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData }] }
-    const { partitionResponses } = (await client.send('produce', produce, 12)).responses[0]
-    assert.equal(
-      partitionResponses.map(({ errorCode }) => errorCode),
-      [codes.NOT_LEADER_OR_FOLLOWER, 0],
-    )
-  },
-  slow,
-)
-
-test(
   'with acks=all, min.insync.replicas can require more than a majority',
   async ({ use }) => {
     const peers = await meshOf(use, 3)

@@ -6,6 +6,7 @@ import { openSqs } from '../../../node/streams.ts'
 import { simulate } from '../../../sim/index.ts'
 import { SqsClient } from '../../../sim/workload/gateway/sqs-client.ts'
 import { Rng } from '../../../sim/world/random.ts'
+import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { range, takeAll, valuesOf } from '../../messaging/queue/engines.ts'
 
@@ -73,10 +74,10 @@ test('a raised retention period saves the waiting messages, but not beyond their
     await world.sleep(15 * second)
     for (const queue of queues) await retain(2, queue, 600)
     await world.sleep(55 * second)
-    // This peer has missed the change, and takes over the whole queue while it is cut off.
+    // This peer has missed the change, and must expire nothing while it is cut off.
     await world.partition([world.peers[0]])
     await restart(0)
-    for (const _ of range(10)) await receive(0, 'jobs')
+    assert.match((await refusal(receive(0, 'jobs'))).message, 'cannot reach a majority')
     await world.heal()
     await world.connected()
     await world.sleep(10 * second)

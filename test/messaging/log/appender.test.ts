@@ -1,6 +1,6 @@
 /** What a program is told while the leader of a partition is away. */
 import * as assert from 'uvu/assert'
-import { Appender, noMajority } from '../../../node/messaging/log/access/appender.ts'
+import { Appender } from '../../../node/messaging/log/access/appender.ts'
 import type { Append } from '../../../node/messaging/log/contract.ts'
 import { handClock } from '../../helper/clock.ts'
 import { codeOf } from '../../helper/mesh.ts'
@@ -71,11 +71,6 @@ test('a lost record is resent although the leader answers later records', async 
     await append()
   }
   assert.is(appender.pending, 0)
-})
-
-test('recovery is advised only if a majority of the voters is missing', () => {
-  assert.not.match(noMajority('orders', 0, ['ann'], 3).message, 'recover')
-  assert.match(noMajority('orders', 0, ['ann', 'bob'], 3).message, 'grapevine log recover')
 })
 
 test('a large record is not sent again while it may still be crossing a slow link', async () => {

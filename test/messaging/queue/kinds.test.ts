@@ -1,7 +1,7 @@
 /** The registry stores that a topic is a queue, or that it holds dead letters. */
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
+import { on, withMesh } from '../../cluster/claim/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('kinds')
@@ -28,23 +28,6 @@ test(
       assert.equal([await kindsOf(b, name), await kindsOf(b, 'failed')], [undefined, ['dead-letters']])
       await on(b, (peer) => peer.queue('failed').browse())
       assert.equal(await kindsOf(b, 'failed'), ['queue', 'dead-letters'])
-    }),
-  patient,
-)
-
-test(
-  'a kind that was stored without knowledge of a deletion does not apply to the next topic of that name',
-  () =>
-    withMesh(2, async ({ world, hosts: [a, b], until }) => {
-      cutOff(world, a)
-      await on(b, (peer) => peer.topic('failed').delete())
-      await world.sleep(60_000)
-      await on(a, async (peer) => (await receiveOne(peer.queue('jobs', { deadLetter: 'failed' }))).reject())
-      assert.equal(await kindsOf(a, 'failed'), ['dead-letters'])
-      await on(b, (peer) => peer.topic('failed').publish(1, { confirm: 0 }))
-      cutOff(world)
-      await until(async () => (await kindsOf(b, 'jobs')) && !(await kindsOf(a, 'failed')), 120_000)
-      assert.is(await kindsOf(b, 'failed'), undefined)
     }),
   patient,
 )

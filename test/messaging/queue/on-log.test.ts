@@ -70,14 +70,16 @@ test('after two orderly stops, the third peer confirms nothing', () =>
     assert.is((await takeOne(queue, 30_000)).value, 1)
   }))
 
-test('after the loss of two replicas, the error names the log whose recovery brings the messages back', () =>
+test('after the loss of two replicas, the error names the command that brings the messages back', () =>
   withQueue(log, async ([queue], world) => {
     const [a, b, c] = world.peers
     await queue.send(1, { confirm: 2 })
     for (const peer of [b, c]) await peer.wipe()
-    const [, name] = /log recover '(.*)'/.exec((await refusal(world.sleep(10_000).then(() => queue.receive()))).message)
-    for (const peer of [b, c]) await peer.restart()
-    await a.log(name).recover()
+    assert.is((await world.sleep(10_000).then(() => refusal(queue.receive()))).code, 'NoMajority')
+    for (const _ of [b, c]) {
+      const [, id] = /grapevine peer delete (\w+) --force/.exec((await refusal(queue.send(2))).message)
+      await a.removePeer(id, { force: true })
+    }
     assert.is((await takeOne(queue)).value, 1)
   }))
 

@@ -63,9 +63,9 @@ test('a peer that was away, and one that has just started, route as the others d
     const orders = await a.exchange('orders', { type: 'headers' })
     await a.queue('old').bind('orders')
     await b.crash()
-    await c.wipe()
     await a.queue('old').unbind('orders')
     await a.queue('urgent').bind('orders', { headers: { urgent: 'yes', from: true }, match: 'all' })
+    await c.wipe()
     const headers = { urgent: 'yes', from: 'shop' }
     for (const peer of [b, c]) {
       await peer.restart()
@@ -124,7 +124,7 @@ test('what cannot be is refused by name', () =>
   }))
 
 test('a publish that only some queues confirm says which', () =>
-  simulate({ peers: 2, seed: 6 }, async (world) => {
+  simulate({ peers: 3, seed: 6 }, async (world) => {
     const [a, b] = world.peers
     const orders = await a.exchange('orders', { type: 'fanout' })
     for (const name of ['first', 'second']) {
@@ -132,7 +132,7 @@ test('a publish that only some queues confirm says which', () =>
       await a.queue(name).send(0)
     }
     await b.pause()
-    const publishing = refusal(orders.publish(1, { timeoutMs: 60_000, confirm: 1 }))
+    const publishing = refusal(orders.publish(1, { timeoutMs: 60_000, confirm: 2 }))
     await world.sleep(500)
     await a.queue('first').delete()
     await b.resume()

@@ -40,7 +40,7 @@ test('replicas move from memory to the first member with a disk, and none is rep
     assert.equal(await on(server, (peer) => peer.shortfalls()), [])
   }))
 
-test('with neverAlone, a new peer in memory waits for the second disk that the server expects', () =>
+test('a new peer in memory waits for the second disk that the server expects', () =>
   withMesh(
     1,
     async ({ add }) => {
@@ -59,12 +59,12 @@ test('with neverAlone, a new peer in memory waits for the second disk that the s
           }),
         ])
       for (const { code } of await Promise.all(writes().map((write) => refusal(write))))
-        assert.match(code, /ConfirmTimeout|CommitUnknown/)
+        assert.match(code, /ConfirmTimeout|NoMajority/)
       assert.ok(sender.peer.broker.secondDisk.isMissing)
       await add()
       await Promise.all(writes())
     },
-    { options: { neverAlone: true, expectPeers: 3 } },
+    { options: { expectPeers: 3 } },
   ))
 
 test('with neverAlone, neither a guest nor a peer in memory is the second disk', () =>
@@ -146,8 +146,7 @@ for (const heals of [true, false])
       await publish(sender, 'before')
       cutOff(world, sender)
       await world.sleep(90_000)
-      assert.is((await publish(sender, 'offline')).copies, 0)
-      assert.is((await sender.peer.status()).confirmedAlone, 1)
+      assert.is((await refusal(publish(sender, 'offline'))).code, 'ConfirmTimeout')
       await Promise.all([sender.stop(), world.sleep(1_000).then(() => heals && cutOff(world))])
       assert.equal(
         warnings(sender).map(({ topics }) => topics),

@@ -43,6 +43,8 @@ export interface AppenderOptions {
   /** Returns the longest measured round trip to the partition's voters. */
   roundTripMs(): number
   noMajority(): Error
+  /** Says what to do about missing members, if any. */
+  advice?(): string
   /** Called when the leader's response shows that all records before offset `end` are committed. */
   onCommitted(end: number): void
 }
@@ -378,7 +380,8 @@ export class Appender {
   ): GrapevineError<'ConfirmTimeout'> {
     const { log, partition, isQueue } = this.#options
     const what = isQueue ? `the majority of the replicas of queue ${log}` : `partition ${partition} of log ${log}`
-    const message = `${what} ${reason}. The record may still be committed later`
+    const advice = this.#options.advice?.()
+    const message = `${what} ${reason}. The record may still be committed later${advice ? `. ${advice}` : ''}`
     return new GrapevineError('ConfirmTimeout', message, { wanted: 0, copies: 0, timeoutMs, feed: '', seq: 0 })
   }
 }

@@ -8,6 +8,7 @@ import type { Members } from '../../../cluster/members/members.ts'
 import { isInternal } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { LeaderCall } from '../contract.ts'
+import type { LogsOptions } from '../options.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 
 /** `count` replicas, including the leader, must be running and have the records before `end`. */
@@ -22,8 +23,10 @@ const copiesCall: LeaderCall<Wanted, { count: number }> = { name: 'copies' }
 export class Copies {
   readonly #logs: ReplicatedLogs
   readonly #members: Members
+  readonly #secondDisk: LogsOptions['secondDisk']
 
-  constructor(logs: ReplicatedLogs, members: Members) {
+  constructor(logs: ReplicatedLogs, { members, secondDisk }: LogsOptions) {
+    this.#secondDisk = secondDisk
     this.#members = members
     this.#logs = logs
     logs.calls.serve(copiesCall, async (partition, { end, count, timeoutMs }) => {
@@ -33,13 +36,19 @@ export class Copies {
     })
   }
 
+  /** No peer confirms alone, so one replica is enough only for a peer that is the whole cluster. */
+  get least(): number {
+    return this.#secondDisk.isNeeded ? 3 : 1
+  }
+
   /** The number of replicas that the partition should have. */
   wanted(topic: TopicName): number {
     const entry = this.#logs.entries.ofTopic(topic)
     if (entry === undefined) return 1
     // The whole cluster depends on an internal log, so that log must survive as many failures as the council.
     const isGrown = isInternal(entry) && this.#members.entries.count >= limits.councilSizeMax
-    return Math.max(isGrown ? limits.councilSizeMax : entry.replicas, this.#logs.placements.of(topic)?.to.length ?? 0)
+    const least = isGrown ? limits.councilSizeMax : this.least
+    return Math.max(least, entry.replicas, this.#logs.placements.of(topic)?.to.length ?? 0)
   }
 
   /** The running members. */

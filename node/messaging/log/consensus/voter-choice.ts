@@ -3,7 +3,7 @@
  * replace it as a voter.
  */
 import { limits } from '../../../base/limits.ts'
-import type { LogSettings, PeerId, TopicName } from '../../../base/types.ts'
+import type { PeerId, TopicName } from '../../../base/types.ts'
 import { evensOut, spread } from '../../../cluster/members/spread.ts'
 import { chooseVoters, type VotersView } from '../../../cluster/members/voters.ts'
 import type { LogsOptions } from '../options.ts'
@@ -51,7 +51,7 @@ export class VoterChoice {
     candidates.sort((a, b) => rankOf(peerOf(a)) - rankOf(peerOf(b)))
     const view: VotersView<ReplicaId> = {
       voters,
-      replicas: this.#atLeast(replicas),
+      replicas,
       candidates,
       awaitsStopped: members.disks.exist,
       isThere,
@@ -90,17 +90,12 @@ export class VoterChoice {
    * Returns the witnesses. A sole voter commits a batch only when a witness has the batch too. Returns undefined if the
    * voter may commit alone.
    */
-  witnesses({ replicas }: Needs): readonly ReplicaId[] | undefined {
+  witnesses(replicas: number): readonly ReplicaId[] | undefined {
     const { remotes, secondDisk } = this.#options
-    const inOtherZones = this.#inOtherZones(this.#atLeast(replicas))
+    const inOtherZones = this.#inOtherZones(replicas)
     if (!secondDisk.needsOthers) return inOtherZones
     const connected = (remotes()?.candidates() ?? []).map(({ replica }) => replica)
     return connected.filter((replica) => this.#mayVote(replica) && (inOtherZones?.includes(replica) ?? true))
-  }
-
-  /** A log that was created with one replica gets more in a larger cluster, because no peer confirms alone. */
-  #atLeast(replicas: number): number {
-    return this.#options.secondDisk.isNeeded ? Math.max(replicas, 3) : replicas
   }
 
   /** With three or more zones, each batch must survive the loss of the voter's zone. */
@@ -148,12 +143,11 @@ export class VoterChoice {
 
   /**
    * Returns the first voters of a new partition, which are the highest-ranked peers. In a cluster of one or two peers,
-   * and in a log with one partition and one replica, the founder starts alone if it may vote.
+   * the founder starts alone if it may vote.
    */
-  foundingVoters(topic: TopicName, { replicas, partitions }: LogSettings & Needs): readonly ReplicaId[] {
+  foundingVoters(topic: TopicName, replicas: number): readonly ReplicaId[] {
     const ranked = this.desiredVoters(topic, [], { replicas })
-    const isSpread = this.#atLeast(replicas) === 1 ? partitions > 1 && ranked.length === 1 : ranked.length >= 3
-    if (isSpread) return ranked
+    if (ranked.length >= 3) return ranked
     const me = this.#options.me()
     return ranked.length > 0 && !this.#mayVote(me) ? ranked.slice(0, 1) : [me]
   }

@@ -94,7 +94,7 @@ export class Shedding {
   #isPlaced(topic: TopicName, { voters, leader, missing, isOpening }: PartitionView): boolean {
     const { placements, copies } = this.#logs
     // A sole voter may need this copy as its standby or its witness.
-    const isWhole = voters.length >= 3 || (copies.wanted(topic) === 1 && !this.#options.secondDisk.isNeeded)
+    const isWhole = voters.length >= 3 || copies.wanted(topic) === 1
     const isHealthy = leader !== undefined && isOpening !== true && missing.length === 0
     return isWhole && isHealthy && isSameSet(voters.map(peerOf), placements.peersOf(topic) ?? [])
   }

@@ -251,7 +251,7 @@ export class Replicas {
         this.#logs.isThere(replica) && !(entry.queue && this.#options.friends.isUnreachable(peerOf(replica))),
       hears: (replica, other) => this.#logs.remotes?.hears(replica, other),
       roundTripMs: (replicas) => this.#logs.roundTripMs(replicas),
-      foundingVoters: () => this.#voterChoice.foundingVoters(topic, entry),
+      foundingVoters: () => this.#voterChoice.foundingVoters(topic, Math.max(entry.replicas, this.#logs.copies.least)),
       mayTransfer: (isPreferred) => (isPreferred || this.#logs.hooks.mayTransfer(topic)) && this.pacing.mayTransfer(),
       isPreferred: (replica) => this.#logs.placements.peersOf(topic)?.[0] === peerOf(replica),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
@@ -262,7 +262,7 @@ export class Replicas {
         return replicas.toSorted((a, b) => peers.indexOf(peerOf(a)) - peers.indexOf(peerOf(b)))
       },
       desiredVoters: (voters) => this.desiredVoters(topic, voters),
-      witnesses: () => this.#voterChoice.witnesses(this.#logs.entries.ofTopic(topic) ?? { replicas: 1 }),
+      witnesses: () => this.#voterChoice.witnesses(this.#logs.copies.wanted(topic)),
       sendBatch: (...sending) => sync.sendToCarriers(...sending),
       announce: (batch, sent) => sync.announce(batch, sent),
       fetch: () => this.#fetch(topic),
