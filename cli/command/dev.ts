@@ -44,7 +44,6 @@ export function addDev(program: Command): void {
     .option('--allow-push <host>', 'as for `up`. Loopback is always allowed (repeatable)', each)
     .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
     .option('--dialect <broker>', dialectHelp, dialect)
-    .option('--exact', 'refuse the requests that the real brokers refuse, instead of reporting them')
     .option('--json', 'print a `ready` event, and each fault, as JSON lines')
     .action(dev)
 }
@@ -85,7 +84,7 @@ function protocolsIn(text: string): Protocol[] {
 }
 
 async function dev(command: string[], given: DevOptions & { json?: boolean; definitions?: string }): Promise<void> {
-  const { peers, serve, randomPorts = false, bind, advertise, data, strict, exact, allowPush, chaos, json } = given
+  const { peers, serve, randomPorts = false, bind, advertise, data, strict, allowPush, chaos, json } = given
   const { seed = chaos && randomInt(1_000_000) } = given
   const onFault = ({ fault, what }: ChaosEvent) => {
     if (json) writeJson({ event: 'fault', fault, what }).catch(tellIfUnexpected)
@@ -103,7 +102,6 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
     advertise,
     data,
     strict,
-    exact,
     dialect: given.dialect,
     allowPush,
     token,
@@ -127,7 +125,7 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
     if (isExposed && !json)
       note('For commands, or a console beyond loopback, start with GRAPEVINE_TOKEN. `grapevine open` creates a link.')
     for (const warning of cluster.warnings) tell(warning)
-    for (const { peer } of cluster.members) tellInvalidRequests(peer).catch(tellIfUnexpected)
+    for (const { peer } of cluster.members) tellUnmetOptions(peer).catch(tellIfUnexpected)
     if (chaos?.length && !json) tell(`chaos is on: repeat this run with --seed ${seed}`)
     if (isExposed)
       tell(`${paint('yellow', 'no login')} on ${bind}: anybody on the network can read, send and delete messages`)
@@ -139,11 +137,9 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
   }
 }
 
-async function tellInvalidRequests(peer: Peer): Promise<void> {
+async function tellUnmetOptions(peer: Peer): Promise<void> {
   for await (const event of peer.events()) {
-    if (event.type === 'request-invalid')
-      tell(`${paint('yellow', 'invalid')} ${event.protocol} refuses ${event.request}. So does \`dev --exact\``)
-    else if (event.type === 'option-unmet' && event.reason.includes('--dialect'))
+    if (event.type === 'option-unmet')
       tell(`${paint('yellow', 'unmet')} ${event.protocol} ${event.option}: ${event.reason}`)
   }
 }

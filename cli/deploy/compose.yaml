@@ -6,7 +6,7 @@
 x-peer: &peer
   # The image has no name, because an image of the same name in a registry would be pulled instead of this build.
   build: { context: ../.., dockerfile: cli/deploy/Containerfile }
-  command: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --strict, --monitor, '0.0.0.0:9464']
+  command: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --monitor, '0.0.0.0:9464']
   networks: { mesh: { aliases: [grapevine] } }
   # Repeats the health check of the Containerfile, because OCI images drop that check.
   healthcheck:

@@ -59,7 +59,7 @@ spec:
           # Prefix the image with your registry. Keep a tag, because an image without a tag is pulled at each start.
           image: grapevine:0.5.0
           securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
-          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --rejoin, --strict, --monitor, '0.0.0.0:9464', --log, info]
+          args: [up, --data, /data, --listen, /ip4/0.0.0.0/tcp/4001, --join, 'dns:grapevine', --production, --rejoin, --monitor, '0.0.0.0:9464', --log, info]
           env:
             - name: GRAPEVINE_MESH
               valueFrom:

@@ -15,7 +15,11 @@ export interface QuotaOptions<T> {
 export function addQuotaOptions(command: Command, { takesNone = false } = {}): Command {
   const [number, bytes] = takesNone ? [orNone(count), orNone(size)] : [count, size]
   return command
-    .option('--max-queues <n>', 'the maximum number of queues. Commands with the token are not held to it', number)
+    .option(
+      '--max-queues <n>',
+      'the maximum number of queues and plain topics. Commands with the token are not held to it',
+      number,
+    )
     .option('--max-connections <n>', 'the maximum number of client connections, on all peers together', number)
     .option('--max-storage <size>', 'refuse new messages while any peer stores this much, such as 10GB', bytes)
     .option('--max-rate <size>', 'how much clients may send to each peer per second, such as 5MB', bytes)

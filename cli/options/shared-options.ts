@@ -1,5 +1,4 @@
 /** The options that many commands share. The help and the reference list them under headings of their own. */
-import type { EventEmitter } from 'node:events'
 import { type Command, Option } from 'commander'
 import { each, folder, period } from './argument.ts'
 
@@ -35,16 +34,6 @@ export function addPlaceOptions(command: Command, dir = folder): Command {
     addGeneralOption(command, new Option('--patience <duration>', description).argParser(period))
   }
   return addGeneralOption(command, new Option('--json', 'print the result as JSON'))
-}
-
-/** Lets the command also take the spelling that the same option has elsewhere. */
-export function addAlias(command: Command, alias: string, flag: string): Command {
-  const target = command.options.find(({ long }) => long === flag) as Option
-  command.addOption(new Option(target.flags.replace(flag, alias), `the same as ${flag}`))
-  // A command is an event emitter, on which the parser reports each option.
-  return command.on(`option:${alias.slice(2)}`, (text) =>
-    (command as unknown as EventEmitter).emit(`option:${target.name()}`, text),
-  )
 }
 
 export function addGeneralOption(command: Command, option: Option): Command {

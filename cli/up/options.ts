@@ -28,7 +28,6 @@ export interface UpOptions extends PlaceOptions {
   minFreeDisk?: number
   maxMemory?: number
   strict?: boolean
-  exact?: boolean
   dialect?: ListenerOptions['dialect']
   allowPush?: string[]
   definitions?: string
@@ -81,7 +80,7 @@ function addFirstOptions(command: Command): void {
     )
     .option(
       '--serve <list>',
-      'the protocols to serve, separated by commas: `sqs`, `amqp` (0-9-1 and 1.0), `kafka`, `openwire`, `stomp`, `mqtt`, `pulsar`, `pulsar-admin`, `schema-registry` or `rabbitmq-api` (the RabbitMQ management API). `activemq` means `openwire,stomp,mqtt,amqp`, `all` means `sqs,amqp`, and `everything` means all ten. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka), 61616 (openwire), 61613 (stomp), 1883 (mqtt), 6650 (pulsar), 8080 (pulsar-admin), 8081 (schema-registry) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`. A protocol can have several listeners, each with options as in `kafka=0.0.0.0:29092?plain&name=inside` (repeatable)',
+      'the protocols to serve, separated by commas: `sqs`, `amqp` (0-9-1 and 1.0), `kafka`, `openwire`, `stomp`, `mqtt`, `pulsar`, `pulsar-admin`, `schema-registry` or `rabbitmq-api` (the RabbitMQ management API). `activemq` means `openwire,stomp,mqtt,amqp`, and `all` or `everything` means all ten. By default, they listen on 127.0.0.1, on the ports 9324 (sqs), 5672 (amqp), 9092 (kafka), 61616 (openwire), 61613 (stomp), 1883 (mqtt), 6650 (pulsar), 8080 (pulsar-admin), 8081 (schema-registry) and 15672 (rabbitmq-api). To choose an address, write it as in `sqs=10.0.0.5:9324`. A protocol can have several listeners, each with options as in `kafka=0.0.0.0:29092?plain&name=inside` (repeatable)',
       serving,
     )
     .addOption(network('--join'))
@@ -241,9 +240,12 @@ function addProtocolOptions(command: Command): void {
       "an HTTP endpoint that this peer may call for `queue push` and SNS: a host name, `*.example.org`, `*` for any public host, an IP address, a range such as 10.0.0.0/8, or `loopback`, each with an optional `:PORT`. If a host's address is not public, allow that address too (repeatable, default: none)",
       each,
     )
-    .option('--strict', 'refuse the options of other systems that Grapevine cannot honour, instead of reporting them')
+    .option(
+      '--strict',
+      "refuse the options of other systems that Grapevine cannot honour, and use the real brokers' defaults (default)",
+    )
+    .option('--no-strict', 'accept and report such options, as `grapevine dev` does')
     .option('--dialect <broker>', dialectHelp, dialect)
-    .option('--exact', 'refuse the requests that the real brokers refuse, instead of reporting them')
     .option(
       '--kafka-advertise <host[:port]>',
       'the address at which Kafka clients reach this peer. Clients learn all peers that have this option, and fail over between them',

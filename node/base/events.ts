@@ -26,7 +26,6 @@ export const severeEvents = [
   'provider-failed',
   'entry-skipped',
   'option-unmet',
-  'request-invalid',
   'task-failed',
 ] as const satisfies PeerEvent['type'][]
 

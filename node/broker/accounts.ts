@@ -1,7 +1,8 @@
 /** This peer's in-memory view of the cluster's users, for logins and permission checks. `users.ts` changes users. */
 
 import type { UserSummary } from '../base/types.ts'
-import type { NamePattern } from '../base/wire/name-pattern.ts'
+import { getOrAdd } from '../base/wire/maps.ts'
+import { alternativesIn, type NamePattern } from '../base/wire/name-pattern.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
 import { parseValue } from '../cluster/registry/kind.ts'
 import type { Registry } from '../cluster/registry/registry.ts'
@@ -36,6 +37,7 @@ interface Known {
 }
 
 const prefixes = [userEntries, passwordEntries, scramEntries, rightsEntries, administratorEntries]
+const alternatives = new WeakMap<NamePattern, ReadonlySet<string>>()
 
 /** One user, from its creation until its deletion. A user that is recreated with the same name gets a new `Account`. */
 export class Account implements User {
@@ -99,6 +101,13 @@ export class Account implements User {
 
   may(right: Right, namespace: string, name: string): boolean {
     return this.#patternsIn(namespace)?.[right].matches(name) === true || this.administers(namespace)
+  }
+
+  hasGrant(right: Right, namespace: string, grant: string): boolean {
+    const pattern = this.#patternsIn(namespace)?.[right]
+    return (
+      pattern !== undefined && getOrAdd(alternatives, pattern, () => new Set(alternativesIn(pattern.text))).has(grant)
+    )
   }
 
   readPattern(namespace: string): string | undefined {
@@ -196,6 +205,7 @@ export class Accounts {
       mayEnter: (namespace) =>
         user.mayEnter(namespace) || (namespaces().length > 0 ? namespaces() : allowedIn('*')).includes(namespace),
       may: (right, namespace, resource) => user.may(right, namespace, resource),
+      hasGrant: (right, namespace, grant) => user instanceof Account && user.hasGrant(right, namespace, grant),
       readPattern: (namespace) => user.readPattern(namespace),
       get tags() {
         return user instanceof TokenUser ? user.tags : undefined

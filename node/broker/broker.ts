@@ -309,11 +309,19 @@ export class Broker {
     return () => void making.delete(queue)
   }
 
-  /** Whether clients may not publish to the exchange with this stored name. */
+  /** Whether a request that uses this name would create a topic that counts towards a quota. */
+  isNewTopic(name: TopicName): boolean {
+    const { tenancy, placement, temporary, logs } = this.#parts
+    if (tenancy.allowances(namespaceOf(name), 'maxQueues').length === 0) return false
+    const isOther = this.catalog.has(name) || temporary.has(name) || logs.entries.find(name) !== undefined
+    return !isOther && !placement.known().has(name)
+  }
+
   exchangeTypeOf(exchange: TopicName): string | undefined {
     return this.#parts.routing.settings(exchange)?.type
   }
 
+  /** Whether clients may not publish to the exchange with this stored name. */
   isInternal(exchange: TopicName): boolean {
     return this.#parts.routing.flags(exchange)?.isInternal === true
   }

@@ -5,10 +5,11 @@
 import type { Headers, TopicName } from '../base/types.ts'
 import { namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import { subjectHeaders } from '../base/wire/subject.ts'
+import { isOwn } from '../base/wire/topic.ts'
 import type { Envelope } from './envelope.ts'
 import { BrokerError, type Refusal, type Subject } from './errors.ts'
 import type { BrokerParts } from './parts.ts'
-import type { Right, User } from './permissions.ts'
+import { grantOn, type Right, type User } from './permissions.ts'
 import { includes } from './tenancy.ts'
 import type { Usage } from './usage.ts'
 
@@ -41,6 +42,13 @@ export class Guard {
 
   may(right: Right, name: string): boolean {
     return this.user.may(right, this.namespace, name)
+  }
+
+  /** Like `may`, for a log or its schemas, on which the user can also have a grant. */
+  mayUseLog(right: Right, name: string, logs: Pick<BrokerParts['logs'], 'entries'>): boolean {
+    if (this.may(right, name)) return true
+    const id = logs.entries.find(storedNameOf(this.namespace, name) ?? '')?.id
+    return id !== undefined && this.user.hasGrant?.(right, this.namespace, grantOn({ name, id })) === true
   }
 
   require(right: Right, kind: Subject['kind'], name: string): void {
@@ -84,17 +92,27 @@ export class Guard {
   }
 }
 
+/** Returns the queues and plain topics that count towards the quota of queues. */
+export function countedNames(parts: Pick<BrokerParts, 'queues' | 'temporary' | 'placement'>): Set<string> {
+  const { catalog } = parts.queues.rules
+  const known = parts.placement.known()
+  const isDeadLetters = (name: string) =>
+    name.endsWith('.dead') && known.has(name.slice(0, -'.dead'.length) as TopicName)
+  const topics = [...known].filter((name) => !isOwn(name) && !catalog.has(name) && !isDeadLetters(name))
+  return new Set([...catalog.counted(), ...parts.temporary.names(), ...topics])
+}
+
 /**
  * Throws `BrokerError` if the namespace or its tenant has reached its quota of queues. `making` lists the queues that
  * are being created and are not in the catalog yet. They count towards the quota too.
  */
 export function requireQueueQuota(parts: BrokerParts, guard: Guard, name: string, making: Iterable<string> = []): void {
   for (const allowance of parts.tenancy.allowances(guard.namespace, 'maxQueues')) {
-    const names = new Set([...parts.queues.rules.catalog.counted(), ...parts.temporary.names(), ...making])
+    const names = new Set([...countedNames(parts), ...making])
     names.delete(storedNameOf(guard.namespace, name) ?? '')
     const count = [...names].filter((stored) => includes(allowance, namespaceOf(stored))).length
     if (count < allowance.max) continue
-    const sentence = `the ${allowance.kind} ${JSON.stringify(allowance.name)} has reached its quota of ${allowance.max} queues`
+    const sentence = `the ${allowance.kind} ${JSON.stringify(allowance.name)} has reached its quota of ${allowance.max} queues and topics`
     throw new BrokerError('quota', { kind: 'queue', namespace: guard.namespace, name }, sentence)
   }
 }

@@ -38,19 +38,19 @@ export interface NewLog extends Pick<LogSettings, 'partitions' | 'replicas'> {
 type Change = 'delete' | 'alter' | 'alterConfigs'
 export type Wanted = Right | Change | 'create' | 'see' | 'describeConfigs'
 
-function may(guard: Guard, wanted: Wanted, name: string): boolean {
+function may(logs: Logs, guard: Guard, wanted: Wanted, name: string): boolean {
   const { user, namespace } = guard
   const operation: AclOperation = wanted === 'see' ? 'describe' : wanted === 'configure' ? 'all' : wanted
   if (wanted === 'create' && user.acls?.on(namespace, 'create', 'cluster', clusterName)) return true
-  return user.acls?.on(namespace, operation, 'topic', name) ?? isPermitted(guard, wanted, name)
+  return user.acls?.on(namespace, operation, 'topic', name) ?? isPermitted(logs, guard, wanted, name)
 }
 
 /** `create` is granted by `configure` on the log's name or on `NAME:create`. Any permission lets a user see a log. */
-function isPermitted(guard: Guard, wanted: Wanted, name: string): boolean {
+function isPermitted(logs: Logs, guard: Guard, wanted: Wanted, name: string): boolean {
   if (wanted === 'see' || wanted === 'describeConfigs')
-    return (['read', 'write', 'create'] as const).some((each) => isPermitted(guard, each, name))
+    return (['read', 'write', 'create'] as const).some((each) => isPermitted(logs, guard, each, name))
   if (wanted === 'create') return guard.may('configure', name) || guard.may('configure', `${name}:create`)
-  return guard.may(wanted === 'read' || wanted === 'write' ? wanted : 'configure', name)
+  return wanted === 'read' || wanted === 'write' ? guard.mayUseLog(wanted, name, logs) : guard.may('configure', name)
 }
 
 /** The methods throw `BrokerError` if the user lacks a permission, whether or not the log exists. */
@@ -64,7 +64,7 @@ export class ScopeLogs {
   }
 
   require(name: string, right: Wanted): void {
-    if (!may(this.#guard, right, name)) throw this.#guard.refusal('forbidden', 'log', name)
+    if (!may(this.#logs, this.#guard, right, name)) throw this.#guard.refusal('forbidden', 'log', name)
   }
 
   find(name: string, right: Wanted): BrokerLog | undefined {
@@ -81,6 +81,11 @@ export class ScopeLogs {
   /** Gateways must offer this method only to the administrators of the cluster or the tenant. */
   setDefaults(settings: StoredSettings): Promise<void> {
     return this.#logs.backlogs.defaults.set(this.#guard.namespace, settings)
+  }
+
+  /** Includes the members that are down, or are still expected. */
+  get memberCount(): number {
+    return this.#logs.copies.memberCount
   }
 
   /** The running members. */
@@ -106,7 +111,7 @@ export class ScopeLogs {
   /** Returns the name of the log with this id, if the user may see that log. */
   nameOf(id: string): string | undefined {
     const name = this.#nameOf(id)
-    return name !== undefined && may(this.#guard, 'see', name) ? name : undefined
+    return name !== undefined && may(this.#logs, this.#guard, 'see', name) ? name : undefined
   }
 
   /** Whether the log with this id exists in the namespace, but the user may not see it. */
@@ -182,7 +187,7 @@ export class BrokerLog {
   }
 
   may(right: Wanted): boolean {
-    return may(this.#guard, right, this.name)
+    return may(this.#logs, this.#guard, right, this.name)
   }
 
   partition(number: number): BrokerPartition | undefined {

@@ -16,6 +16,7 @@ import type { Queues } from '../messaging/queue/queues.ts'
 import type { TemporaryQueues } from '../messaging/queue/temporary/queues.ts'
 import type { Routing } from '../messaging/routing/routing.ts'
 import type { Subjects } from '../messaging/subject/subjects.ts'
+import type { ReplicaPlacement } from '../messaging/topic/placement.ts'
 import type { Topics } from '../messaging/topic/topics.ts'
 import type { Connections } from './connections.ts'
 import type { ConsumerRanks } from './consumer-ranks.ts'
@@ -40,6 +41,7 @@ export interface BrokerParts {
   readonly clock: Clock
   readonly random: Random
   readonly topics: Topics
+  readonly placement: Pick<ReplicaPlacement, 'known'>
   readonly commits: Commits
   readonly logs: Logs
   readonly schemas: MeshSchemas

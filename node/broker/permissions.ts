@@ -24,10 +24,20 @@ export interface User {
   readonly tags?: readonly string[] | undefined
   /** Returns undefined if no scope names routing keys for the exchange. Without `route`, asks for all keys. */
   mayRoute?(right: Right, namespace: string, exchange: string, route: string | undefined): boolean | undefined
+  /** Whether the user has this grant on one log. See `grantOn`. */
+  hasGrant?(right: Right, namespace: string, grant: string): boolean
   /** Set for a connection to which Kafka's ACLs apply. */
   readonly acls?: Rulings
   /** Returns the regular expression of the read permission, or undefined if the user may read everything. */
   readPattern?(namespace: string): string | undefined
+}
+
+/**
+ * Returns a grant on one log, as Pulsar's admin API gives it. It is stored as an alternative of a pattern, but matches no
+ * name, so it covers no queue. The id ends the grant with its log.
+ */
+export function grantOn({ name, id }: { name: string; id: string }): string {
+  return `^${name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$@${id}`
 }
 
 /** A user with all permissions. It stands for clients of a port that requires no login, and for the peer's own code. */

@@ -68,7 +68,7 @@ export class MeshSchemas {
 
   async scoped(guard: Guard): Promise<ScopeSchemas> {
     const { ScopeSchemas } = await import('./scope-schemas.ts')
-    return new ScopeSchemas(await this.in(guard.namespace), this, guard)
+    return new ScopeSchemas(await this.in(guard.namespace), this, guard, this.#parts.logs)
   }
 
   /** Returns one item for each namespace that has a schema log. */

@@ -2,6 +2,7 @@
  * One client's access to the schemas of its namespace. The permissions on NAME apply to the subjects `NAME-value` and
  * `NAME-key`. Any permission allows reading, `write` allows registering, and `configure` allows all other changes.
  */
+
 import { types } from 'node:util'
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
@@ -16,6 +17,7 @@ import type {
 import { checkObject, checkOptions, invalidArgument } from '../base/validate.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import { framedIdOf, ownerOf, schemaVersionHeader, subjectOf } from '../base/wire/schema.ts'
+import type { Logs } from '../messaging/log-api/logs.ts'
 import type { Settings, Version } from '../messaging/schema/catalog.ts'
 import type { Source } from '../messaging/schema/compiled.ts'
 import { metadataShape, propertyOf, ruleSetShape, rulesIn } from '../messaging/schema/contract.ts'
@@ -68,8 +70,10 @@ export class ScopeSchemas {
   readonly #schemas: NamespaceSchemas
   readonly #mesh: MeshSchemas
   readonly #guard: Guard
+  readonly #logs: Logs
 
-  constructor(schemas: NamespaceSchemas, mesh: MeshSchemas, guard: Guard) {
+  constructor(schemas: NamespaceSchemas, mesh: MeshSchemas, guard: Guard, logs: Logs) {
+    this.#logs = logs
     this.#schemas = schemas
     this.#mesh = mesh
     this.#guard = guard
@@ -77,7 +81,7 @@ export class ScopeSchemas {
 
   may(right: Right | 'see', subject: string): boolean {
     if (right === 'see') return (['read', 'write', 'configure'] as const).some((each) => this.may(each, subject))
-    return this.#guard.may(right, subject === '' ? namespaceName : ownerOf(subject))
+    return this.#guard.mayUseLog(right, subject === '' ? namespaceName : ownerOf(subject), this.#logs)
   }
 
   /** Returns the subjects that the user may see, sorted by name, with their versions. */

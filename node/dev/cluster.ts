@@ -84,7 +84,6 @@ class Cluster implements DevCluster {
     const common = {
       mesh,
       strict,
-      exact: options.exact,
       discover: false,
       allowPush: ['loopback', ...(options.allowPush ?? [])],
       expectPeers: peers,

@@ -24,8 +24,6 @@ export interface DevOptions {
   definitions?: unknown
   /** See `PeerOptions.strict`. */
   strict?: boolean | undefined
-  /** See `PeerOptions.exact`. */
-  exact?: boolean | undefined
   /** See `MqttOptions.dialect`. */
   dialect?: Dialect | undefined
   /** Further endpoints that the peers may call, besides loopback. See `PeerOptions.allowPush`. */
@@ -53,7 +51,6 @@ const devOptions = z.strictObject({
   advertise: text,
   data: text,
   strict: flag,
-  exact: flag,
   dialect: z
     .enum(dialects)
     .optional()

@@ -103,10 +103,11 @@ export interface PeerOptions {
    * container's or the machine's memory.
    */
   maxMemoryBytes?: number
-  /** If true, the served protocols refuse the options that they would accept without effect. Default: false. */
+  /**
+   * If true, the served protocols refuse the options that Grapevine cannot honour, and have the real brokers' defaults,
+   * as with `grapevine up`. If false, they accept and report such options. Default: false.
+   */
   strict?: boolean
-  /** If true, the served protocols refuse the requests that their own brokers refuse. Default: false. */
-  exact?: boolean
   /**
    * The HTTP endpoints that this peer may call for `Queue.push` and SNS. Default: none. An entry is a host name,
    * `*.example.org`, `*` for any public host, an IP address, a range such as `10.0.0.0/8`, or `loopback`, and can end
@@ -216,7 +217,6 @@ const shape = z.strictObject({
     .describe(`takes a whole number from 1 to ${limits.cardsMax}`),
   neverAlone: z.boolean().optional().describe('takes true or false'),
   strict: z.boolean().default(false).describe('takes true or false'),
-  exact: z.boolean().default(false).describe('takes true or false'),
   production: z.boolean().optional().describe('takes true or false'),
   neverDrop: z.boolean().optional().describe('takes true or false'),
   minFreeBytes: z.int().min(0).optional().describe('takes a whole number of bytes'),

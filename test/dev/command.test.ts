@@ -68,19 +68,19 @@ test(
 )
 
 test(
-  'a request that RabbitMQ refuses is reported, and refused with --exact',
+  'an unmet option is reported, and refused with --strict',
   async (tools) => {
     const here = new Neighbourhood(tools)
     const script = `
       const { connect } = await import(${JSON.stringify(import.meta.resolve('amqplib'))})
       const channel = (await (await connect(process.env.AMQP_URL)).createChannel()).on('error', () => {})
-      const quorum = { durable: false, arguments: { 'x-queue-type': 'quorum' } }
+      const quorum = { arguments: { 'x-queue-type': 'quorum', 'x-quorum-initial-group-size': 5 } }
       console.log((await channel.assertQueue('jobs', quorum).catch((error) => error)).code)
       process.exit()`
     const run = (...more) => ok(here.run([...dev, '--serve', 'amqp', ...more, '--', process.execPath, '-e', script]))
-    const [lenient, exact] = await Promise.all([run(), run('--exact')])
-    assert.match(lenient.stderr, 'RabbitMQ refuses a non-durable quorum queue')
-    assert.equal([String(lenient.stdout), String(exact.stdout)], ['undefined\n', '406\n'])
+    const [lenient, strict] = await Promise.all([run(), run('--strict')])
+    assert.match(lenient.stderr, 'unmet RabbitMQ x-quorum-initial-group-size')
+    assert.equal([String(lenient.stdout), String(strict.stdout)], ['undefined\n', '406\n'])
   },
   slow,
 )

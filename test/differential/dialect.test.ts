@@ -18,9 +18,9 @@ const ownOutcomes = {
 }
 
 test(
-  'with exact, three peers refuse what RabbitMQ refuses, and close the same',
+  'three peers refuse what RabbitMQ refuses, and close the same',
   async ({ use }) => {
-    const { members } = use(await startCluster({ peers: 3, serve: ['amqp'], exact: true }))
+    const { members } = use(await startCluster({ peers: 3, serve: ['amqp'] }))
     assert.equal(await playInvalid(members.map(({ serves }) => serves.amqp)), {
       ...recorded('invalid'),
       ...ownOutcomes,

@@ -32,7 +32,6 @@ test('the defaults are a peer in memory that only this machine can reach', () =>
     neverDrop: false,
     temporary: false,
     strict: false,
-    exact: false,
     carry: [],
     allowPush: [],
     role: 'peer',

@@ -56,7 +56,7 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
       return risk(
         'option-unmet',
         `A client of ${trouble.protocol} has used ${trouble.option}, which does not work as it does there. ${trouble.reason}`,
-        'Check that the application does not rely on the option. To refuse such options, restart the peer with --strict.',
+        'Check that the application does not rely on the option. A strict peer, which is the default of `grapevine up`, refuses most such options.',
       )
     case 'task-failed':
       return risk(

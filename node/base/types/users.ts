@@ -77,6 +77,7 @@ export interface Users {
 
 /** Limits on the clients of a namespace or a tenant. They do not apply to a peer's own API. */
 export interface Quota {
+  /** The maximum number of queues and plain topics. */
   maxQueues?: number | undefined
   /** The maximum number of connections, counted across all peers. */
   maxConnections?: number | undefined

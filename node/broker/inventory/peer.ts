@@ -1,6 +1,8 @@
 /** Describes what can run out on this peer, and its share of each quota. */
+
 import { limits } from '../../base/limits.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
+import { countedNames } from '../guard.ts'
 import { storedSizes } from '../namespace-contents.ts'
 import { quotasIn } from '../quotas.ts'
 import { type Holder, includes } from '../tenancy.ts'
@@ -30,13 +32,13 @@ export async function peerRow(parts: InventoryParts): Promise<Row<'peers'>> {
 }
 
 export function* quotaRows(parts: InventoryParts): Generator<Row<'quotas'>> {
-  const { entries, tenancy, queues, temporary, connections } = parts
+  const { entries, tenancy, connections } = parts
   const holders = [
     ...Object.entries(quotasIn(entries)).map(([name, quota]) => ({ kind: 'namespace' as const, name, quota })),
     ...Array.from(tenancy.records, ([name, { quota }]) => ({ kind: 'tenant' as const, name, quota })),
   ]
   if (holders.length === 0) return
-  const names = new Set([...queues.rules.catalog.counted(), ...temporary.names()])
+  const names = countedNames(parts)
   const [queued, stored] = [Map.groupBy(names, namespaceOf), Map.groupBy(storedSizes(parts), (each) => each.namespace)]
   const within = <T>(holder: Holder, all: Map<string, T[]>) =>
     [...all].flatMap(([namespace, items]) => (includes(holder, namespace) ? items : []))

@@ -27,7 +27,7 @@ export const storedSettings = z.looseObject({
 /** RabbitMQ's default delivery limit for quorum queues. */
 const deliveryLimit = 20
 
-/** Released versions ignored these arguments, so programs may declare one queue with and without them. */
+/** A stored queue can lack these arguments although its program declares them. */
 const uncompared = ['x-dead-letter-strategy', 'x-consumer-timeout', 'x-max-age']
 
 /** Whether two declarations of a queue must agree on this argument. */

@@ -7,7 +7,7 @@ import { checkOptions } from './arguments.ts'
 import type { Channel } from './channel.ts'
 import { ackPatiently, type Settle, sourceOf } from './deliveries.ts'
 import { AmqpError } from './errors.ts'
-import { refuseIfExact, requireStreamFor } from './invalid.ts'
+import { refuseInvalid } from './invalid.ts'
 import type { Fields } from './methods.ts'
 import { consumerArguments } from './options.ts'
 import { replyTo, settingsOf, typeOf } from './queues.ts'
@@ -80,16 +80,15 @@ function checkConsumer(
   { noAck, arguments: given }: Pick<Fields<'basic.consume'>, 'noAck' | 'arguments'>,
 ): StreamStart | undefined {
   if (queue.name.startsWith(replyTo)) {
-    if (!noAck) refuseIfExact(scope, 'a consumer of direct replies that acknowledges')
+    if (!noAck) refuseInvalid('a consumer of direct replies that acknowledges')
     if (consumers.values().some(({ source }) => source.name === queue.name))
-      refuseIfExact(scope, 'a second consumer of direct replies on a channel')
+      refuseInvalid('a second consumer of direct replies on a channel')
   }
   if (!queue.isStream) {
     if (sharedPrefetch > 0 && typeOf(settingsOf(queue)) === 'quorum')
-      refuseIfExact(scope, 'a global prefetch limit for a quorum queue', 'NOT_IMPLEMENTED')
+      refuseInvalid('a global prefetch limit for a quorum queue', 'NOT_IMPLEMENTED')
     if (given['x-stream-offset'] === undefined) return undefined
-    refuseIfExact(scope, 'x-stream-offset for a queue that is not a stream')
-    return void requireStreamFor(scope, 'x-stream-offset')
+    refuseInvalid('x-stream-offset for a queue that is not a stream')
   }
   if (noAck) refuseStream(queue, 'automatic acknowledgement')
   if (prefetch === 0)

@@ -11,7 +11,7 @@ import type { Scope } from '../../broker/scope.ts'
 import { withBigInts } from './arguments.ts'
 import { AmqpError } from './errors.ts'
 import type { Table } from './field-table.ts'
-import { refuseIfExact } from './invalid.ts'
+import { refuseInvalid } from './invalid.ts'
 import { propertyOf } from './message.ts'
 import { bindingArguments, exchangeArguments } from './options.ts'
 import { settingsOf, typeOf } from './queues.ts'
@@ -89,15 +89,14 @@ export async function declareExchange(scope: Scope, name: string, asked: Exchang
   if (predeclared.has(name)) {
     const has = await existingExchange(scope, name)
     if (has.type !== type) throw refusal('type', asked.type, has.type)
-    if (!asked.durable || asked.autoDelete || asked.internal)
-      refuseIfExact(scope, 'a predeclared exchange with other flags')
+    if (!asked.durable || asked.autoDelete || asked.internal) refuseInvalid('a predeclared exchange with other flags')
     return
   }
   if (name.startsWith('amq.'))
     throw new AmqpError('ACCESS_REFUSED', `exchange name '${name}' contains reserved prefix 'amq.*'`)
   const alternate = exchangeArguments.read(asked.arguments, 'alternate-exchange')
   if (alternate === undefined && asked.arguments['alternate-exchange'] !== undefined)
-    refuseIfExact(scope, 'an alternate-exchange that is not a string')
+    refuseInvalid('an alternate-exchange that is not a string')
   const flags: ExchangeFlags = {
     isDurable: asked.durable,
     isAutoDelete: asked.autoDelete,
@@ -140,7 +139,7 @@ function textOf(given: Table): string {
 export async function deleteExchange(scope: Scope, name: string, ifUnused: boolean): Promise<void> {
   if (name === '' || predeclared.has(name))
     throw new AmqpError('ACCESS_REFUSED', `operation not permitted on the exchange '${name}'`)
-  if (name.startsWith('amq.')) refuseIfExact(scope, 'deleting an exchange with the prefix amq.', 'ACCESS_REFUSED')
+  if (name.startsWith('amq.')) refuseInvalid('deleting an exchange with the prefix amq.', 'ACCESS_REFUSED')
   await scope.exchanges.delete(name, { ifUnused })
 }
 

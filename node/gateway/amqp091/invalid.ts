@@ -1,19 +1,11 @@
-/**
- * The requests that RabbitMQ 4.2 refuses, although released versions of Grapevine accept them. They are reported, and
- * refused with `--exact`. No release had streams, so their checks always apply.
- */
-import type { Scope } from '../../broker/scope.ts'
+/** The requests that RabbitMQ 4.2 refuses, and that Grapevine therefore refuses too. */
 import type { QueueSettings } from './arguments.ts'
 import { AmqpError, type ReplyCode } from './errors.ts'
 import { ageMsOf } from './streams.ts'
 
-/** `request` names the kind of request, and must not contain a client's text. Throws `AmqpError` with `--exact`. */
-export function refuseIfExact(
-  { unmet }: Pick<Scope, 'unmet'>,
-  request: string,
-  code: ReplyCode = 'PRECONDITION_FAILED',
-): void {
-  if (!unmet.tolerateInvalid('RabbitMQ', request)) throw new AmqpError(code, `RabbitMQ refuses ${request}`)
+/** `request` names the kind of request, and must not contain a client's text. Throws `AmqpError`. */
+export function refuseInvalid(request: string, code: ReplyCode = 'PRECONDITION_FAILED'): never {
+  throw new AmqpError(code, `RabbitMQ refuses ${request}`)
 }
 
 const namesIn = (text: string) => text.split(' ').map((name) => `x-${name}`)
@@ -58,31 +50,20 @@ const validValues: Readonly<Record<string, (value: unknown, type: string) => boo
 }
 
 /** Checks that the flags and arguments of a declaration suit its type. Throws `AmqpError`. */
-export function checkQueueType(scope: Scope, name: string, settings: QueueSettings): void {
+export function checkQueueType(name: string, settings: QueueSettings): void {
   const { durable, exclusive, autoDelete, arguments: given } = settings
   const type = String(given['x-queue-type'] ?? 'classic')
-  const refuse = (request: string) => {
-    if (type !== 'stream') return refuseIfExact(scope, request)
-    throw new AmqpError('PRECONDITION_FAILED', `cannot declare ${request}`)
-  }
   if (type !== 'classic') {
-    if (exclusive) refuse(`an exclusive ${type} queue`)
-    if (autoDelete) refuse(`an auto-delete ${type} queue`)
-    if (!durable) refuse(`a non-durable ${type} queue`)
-    if (name === '') refuse(`a ${type} queue without a name`)
+    if (exclusive) refuseInvalid(`an exclusive ${type} queue`)
+    if (autoDelete) refuseInvalid(`an auto-delete ${type} queue`)
+    if (!durable) refuseInvalid(`a non-durable ${type} queue`)
+    if (name === '') refuseInvalid(`a ${type} queue without a name`)
   }
   for (const argument of foreignArguments[type] ?? [])
-    if (given[argument] !== undefined) refuse(`a ${type} queue with ${argument}`)
+    if (given[argument] !== undefined) refuseInvalid(`a ${type} queue with ${argument}`)
   for (const [argument, isValid] of Object.entries(validValues))
-    if (given[argument] !== undefined && !isValid(given[argument], type)) refuse(`a queue with an invalid ${argument}`)
-  if (given['x-max-age'] === undefined) return
-  if (type !== 'stream') requireStreamFor(scope, 'x-max-age')
-  else if (ageMsOf(given['x-max-age']) === undefined) refuse('a stream whose x-max-age is not an interval such as 7D')
-}
-
-/** Reports an argument of streams on another queue. Throws `AmqpError` with `--strict`. */
-export function requireStreamFor({ unmet }: Scope, argument: string): void {
-  const reason = 'It applies only to streams.'
-  if (!unmet.tolerate('RabbitMQ', argument, reason))
-    throw new AmqpError('PRECONDITION_FAILED', `invalid arg '${argument}'. ${reason}`)
+    if (given[argument] !== undefined && !isValid(given[argument], type))
+      refuseInvalid(`a queue with an invalid ${argument}`)
+  if (given['x-max-age'] !== undefined && ageMsOf(given['x-max-age']) === undefined)
+    refuseInvalid('a stream whose x-max-age is not an interval such as 7D')
 }

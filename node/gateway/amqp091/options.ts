@@ -9,7 +9,9 @@ const lenient = <T>(shape: z.ZodType<T>) => shape.optional().catch(undefined)
 
 const storage = harmless("It tunes RabbitMQ's storage.")
 const placement = harmless('Grapevine balances the leaders itself.')
-export const noFilters = 'A consumer of a stream gets all its messages.'
+const noFilters = harmless(
+  'The consumer gets all messages. RabbitMQ also lets other messages pass, so clients check each.',
+)
 const threeVoters = 'A quorum queue has three voters.'
 const isUpToThree = (value: unknown) => Number(value) <= 3
 
@@ -23,7 +25,7 @@ const shared = {
   'x-dead-letter-exchange': honoured(z.string()),
   'x-dead-letter-routing-key': honoured(z.string()),
   'x-dead-letter-strategy': honoured(z.enum(['at-most-once', 'at-least-once'])),
-  'x-delivery-limit': honoured(z.int(), 'It also applies to classic queues.'),
+  'x-delivery-limit': honoured(z.int(), 'A policy also applies it to classic queues.'),
   'x-consumer-timeout': honoured(lenient(count), 'It is checked every five seconds, and has no default.'),
   'x-queue-mode': storage,
   'x-queue-version': storage,
@@ -42,7 +44,7 @@ export const queueArguments = new OptionTable(headingOf('Queue arguments'), {
   'x-queue-type': honoured(z.enum(['classic', 'quorum', 'stream'])),
   'x-quorum-initial-group-size': unmet(threeVoters, isUpToThree),
   'x-quorum-target-group-size': unmet(threeVoters, isUpToThree),
-  'x-max-age': honoured(z.unknown(), 'It is unmet unless the queue is a stream.'),
+  'x-max-age': honoured(z.unknown(), 'Only a stream takes it.'),
   'x-initial-cluster-size': unmet('A stream has three replicas.', isUpToThree),
 })
 
@@ -53,9 +55,9 @@ export const consumerArguments = new OptionTable(headingOf('Consumer arguments')
   ),
   'x-consumer-timeout': shared['x-consumer-timeout'],
   'x-cancel-on-ha-failover': harmless('RabbitMQ 4 has no mirrored queues.'),
-  'x-stream-offset': honoured(z.unknown(), '`last` is the newest message. It is unmet unless the queue is a stream.'),
-  'x-stream-filter': unmet(noFilters),
-  'x-stream-match-unfiltered': unmet(noFilters),
+  'x-stream-offset': honoured(z.unknown(), '`last` is the newest message. Only a stream takes it.'),
+  'x-stream-filter': noFilters,
+  'x-stream-match-unfiltered': noFilters,
 })
 
 export const exchangeArguments = new OptionTable(headingOf('Exchange arguments'), {

@@ -12,7 +12,7 @@ import { changeProperties } from './change.ts'
 import { AmqpError } from './errors.ts'
 import { provideExchange } from './exchanges.ts'
 import type { FieldValue } from './field-table.ts'
-import { lifeMsMax, refuseIfExact } from './invalid.ts'
+import { lifeMsMax, refuseInvalid } from './invalid.ts'
 import { PropertiesReader, type ReadProperties } from './message.ts'
 import type { Fields, Properties } from './methods.ts'
 import type { Content } from './outbox.ts'
@@ -118,8 +118,7 @@ export class Publisher {
     const isChanged = BCC !== undefined || properties.replyTo === replyTo
     const read = isChanged ? this.#changedProperties(given) : given
     const expiresMs = lifeOf(properties)
-    if (expiresMs !== undefined && expiresMs > lifeMsMax)
-      refuseIfExact(this.#parts.scope, 'an expiration above ten years')
+    if (expiresMs !== undefined && expiresMs > lifeMsMax) refuseInvalid('an expiration above ten years')
     return {
       exchange: exchange === '' ? undefined : exchange,
       routes: (CC ?? BCC) === undefined ? [routingKey] : [...new Set([routingKey, ...keysIn(CC), ...keysIn(BCC)])],

@@ -3,7 +3,7 @@ import type { Declared } from '../../broker/queue-catalog.ts'
 import type { Channel } from './channel.ts'
 import { AmqpError, unlessMissing } from './errors.ts'
 import { bindOptionsOf } from './exchanges.ts'
-import { refuseIfExact } from './invalid.ts'
+import { refuseInvalid } from './invalid.ts'
 import type { Fields } from './methods.ts'
 import { declareQueue, existingQueue, replyTo, settingsOf, typeOf } from './queues.ts'
 import type { Requests } from './requests.ts'
@@ -52,7 +52,7 @@ export const queueRequests: Requests<'queue'> = {
     const messageCount = await unlessMissing(async () => {
       const queue = await channel.queue(name)
       if ((ifUnused || ifEmpty) && typeOf(settingsOf(queue)) === 'quorum')
-        refuseIfExact(channel.session.scope, 'deleting a quorum queue with if-unused or if-empty', 'NOT_IMPLEMENTED')
+        refuseInvalid('deleting a quorum queue with if-unused or if-empty', 'NOT_IMPLEMENTED')
       await channel.publisher.stored()
       await channel.deliveries.settled()
       return queue.delete({ ifUnused, ifEmpty })

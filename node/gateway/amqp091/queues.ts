@@ -56,7 +56,7 @@ export async function declareQueue(
 ): Promise<Declared> {
   checkArguments(asked.arguments, name, scope)
   const settings = await withDefaultType(scope, name, asked)
-  checkQueueType(scope, name, settings)
+  checkQueueType(name, settings)
   const declaration = declarationOf(scope, name, settings)
   if (name === '' && declaration.kind !== 'durable')
     return { queue: await scope.queues.generate(prefix, declaration), isNew: true }

@@ -71,8 +71,7 @@ export class IncomingLink extends Link {
     const asked = compositeIn(target)
     const common = { receiverSettleMode: 0, maxMessageSize: limits.amqp10MessageBytesMax }
     if (asked?.name === 'coordinator') {
-      if (rabbit !== undefined && !jms.unmet.tolerateInvalid('RabbitMQ', 'a transaction in AMQP 1.0'))
-        throw new AmqpError('amqp:not-implemented', 'RabbitMQ has no transactions in AMQP 1.0')
+      if (rabbit !== undefined) throw new AmqpError('amqp:not-implemented', 'RabbitMQ has no transactions in AMQP 1.0')
       this.#target = 'coordinator'
       return { ...common, target: composite('coordinator', { capabilities: transactionCapabilities }) }
     }

@@ -211,6 +211,13 @@ export class Caller implements Permit {
     if (isNew) reserved.set(stored, broker.reserveQueue(stored))
   }
 
+  requireTopic(given: unknown): void {
+    if (this.#user === undefined || this.#charges === undefined) return
+    const [{ broker }, { reserved }, stored] = [this.#user, this.#charges, this.#text(given)]
+    if (isTopicName(stored) && !reserved.has(stored) && broker.isNewTopic(stored))
+      reserved.set(stored, broker.reserveQueue(stored))
+  }
+
   requireTarget(given: unknown): void {
     const stored = this.#text(given)
     this.requireQueue(stored)

@@ -97,7 +97,7 @@ export class Destinations {
   async declare(name: string, declaration: Declaration): Promise<BrokerQueue> {
     this.#guard.require('configure', 'queue', name)
     await this.provideDeadLetters()
-    // ActiveMQ delivers by priority only on request, but released versions always did.
+    // ActiveMQ delivers by priority only on request.
     const rules = { ...declaration.rules, ...(this.#scope.unmet.isStrict && { ignorePriority: true }) }
     return (await this.#scope.queues.declare(name, { ...declaration, rules })).queue
   }

@@ -24,10 +24,7 @@ export const consumerOptions = new OptionTable(
     dispatchAsync: threading,
     optimizedAcknowledge: threading,
     noRangeAcks: threading,
-    maximumPendingMessageLimit: unmet(
-      'The messages of a slow subscriber wait on disk instead.',
-      (value) => !(Number(value) > 0),
-    ),
+    maximumPendingMessageLimit: harmless('The messages of a slow subscriber wait on disk, and none is dropped.'),
   },
 )
 
@@ -38,7 +35,7 @@ export const messageProperties = new OptionTable(headingOf('Message properties')
   AMQ_SCHEDULED_CRON: honoured(z.string(), 'The time zone is UTC.'),
   'ActiveMQ.Retain': honoured(flag),
   JMSXGroupID: honoured(z.string()),
-  JMSXGroupSeq: unmet('A negative number does not close the group.', (value) => !(Number(value) < 0)),
+  JMSXGroupSeq: harmless('A negative number does not close the group, which keeps its order.'),
   AMQ_SCHEDULER_ACTION: unmet('Manage scheduled messages with `grapevine schedule`.'),
   transformation: unmet(
     'STOMP bodies are not converted to map or object messages.',

@@ -13,7 +13,7 @@ import {
   keepingUnlimited,
   settingsOf,
 } from './configs.ts'
-import { attempt, fail, failIfExact, ofAdministration } from './errors.ts'
+import { attempt, fail, failInvalid, ofAdministration } from './errors.ts'
 import { brokerConfigs, configTypes, groupConfigs, listIn, throttleRates, topicConfigs } from './options.ts'
 import { each, type Handlers, isTopicName, mayOnCluster, requireCluster, type Session, topicOf } from './session.ts'
 import { alterBrokerConfigs, alterGroupConfigs, brokerConfigsOf, groupConfigsOf } from './shared-configs.ts'
@@ -61,14 +61,14 @@ export const configAdminHandlers: Handlers<
   }),
 
   alterConfigs: async ({ resources, validateOnly: isOnlyChecked }, { session }) => ({
-    responses: await eachChanged(session, resources, (resource) => {
+    responses: await eachChanged(resources, (resource) => {
       const changes = resource.configs.map((config) => ({ ...config, configOperation: operations.set }))
       return alter(session, resource, { changes, isWhole: true, isOnlyChecked })
     }),
   }),
 
   incrementalAlterConfigs: async ({ resources, validateOnly: isOnlyChecked }, { session }) => ({
-    responses: await eachChanged(session, resources, (resource) =>
+    responses: await eachChanged(resources, (resource) =>
       alter(session, resource, { changes: resource.configs, isWhole: false, isOnlyChecked }),
     ),
   }),
@@ -78,7 +78,7 @@ export const configAdminHandlers: Handlers<
     attempt(() => {
       requireCluster(session, 'describeConfigs')
       if (asked.some((type) => !Object.values<number>(resourceTypes).includes(type)))
-        failIfExact(session, 'UNSUPPORTED_VERSION', 'listing the configs of an unknown type of resource')
+        failInvalid('UNSUPPORTED_VERSION', 'listing the configs of an unknown type of resource')
       const { scope, cluster, client, broker } = session
       const names = {
         topic: scope.logs.list().flatMap(({ name }) => (isTopicName(name) ? name : [])),
@@ -113,7 +113,7 @@ async function alter(session: Session, resource: Resource, alteration: Alteratio
     applied(session, table, isWhole ? new Map() : current, changes)
   if (resourceType === resourceTypes.broker) {
     requireCluster(session, 'alterConfigs')
-    if (!/^\d*$/.test(name)) failIfExact(session, 'INVALID_REQUEST', 'a broker id that is not a number')
+    if (!/^\d*$/.test(name)) failInvalid('INVALID_REQUEST', 'a broker id that is not a number')
     // A single broker has no configs. Kafka's tool for reassignments sets throttles on each, and deletes them later.
     const isIdle = changes.every(
       (each) => each.configOperation === operations.delete || throttleRates.includes(each.name),
@@ -203,15 +203,11 @@ function eachResource<T extends Resource, R extends object>(
   })
 }
 
-function eachChanged<T extends Resource>(
-  session: Session,
-  resources: readonly T[],
-  act: (resource: T) => Promise<object>,
-) {
+function eachChanged<T extends Resource>(resources: readonly T[], act: (resource: T) => Promise<object>) {
   const mentions = Map.groupBy(resources, keyOf)
   return eachResource(resources, (resource) => {
     if (mentions.get(keyOf(resource))?.length !== 1)
-      failIfExact(session, 'INVALID_REQUEST', 'changing the configs of a resource twice in one request')
+      failInvalid('INVALID_REQUEST', 'changing the configs of a resource twice in one request')
     return act(resource)
   })
 }

@@ -13,7 +13,6 @@ import {
   CoordinatorRefused,
   TurnRefused,
 } from '../../broker/logs.ts'
-import type { Scope } from '../../broker/scope.ts'
 
 export const codes = {
   UNKNOWN_SERVER_ERROR: -1,
@@ -113,12 +112,9 @@ export function fail(code: CodeName, message?: string): never {
   throw new KafkaError(code, message)
 }
 
-/**
- * Call this for a request that Kafka refuses, and that earlier releases accepted. It fails only with `--exact`.
- * `request` describes the kind of request, and has no client's text.
- */
-export function failIfExact({ scope }: { scope: Pick<Scope, 'unmet'> }, code: CodeName, request: string): void {
-  if (!scope.unmet.tolerateInvalid('Kafka', request)) fail(code, `Kafka refuses ${request}.`)
+/** For a request that Kafka refuses. `request` describes the kind of request, and has no client's text. */
+export function failInvalid(code: CodeName, request: string): never {
+  fail(code, `Kafka refuses ${request}.`)
 }
 
 export interface Failure {

@@ -3,7 +3,7 @@
 import { limits } from '../../base/limits.ts'
 import type { BrokerPartition } from '../../broker/logs.ts'
 import type { Request, Response } from './codec.ts'
-import { attempt, codes, type Failure, fail, failIfExact, isFailure } from './errors.ts'
+import { attempt, codes, type Failure, fail, failInvalid, isFailure } from './errors.ts'
 import { each, type Handlers, onlinePartitionOf, type Session, topicOf } from './session.ts'
 
 type Fetched = NonNullable<NonNullable<Response<'fetch'>['responses']>[number]['partitions']>[number]
@@ -26,14 +26,12 @@ const failed = { highWatermark: -1, abortedTransactions: null, records: [] } as 
 export const fetchHandlers: Handlers<'fetch' | 'listOffsets'> = {
   async fetch(request, { session }) {
     // The peer creates no fetch sessions, so clients always send their whole list of partitions.
-    const isRefused = () => !session.scope.unmet.tolerateInvalid('Kafka', 'a fetch with an epoch but no session')
-    if (request.sessionEpoch > 0 && (request.sessionId !== 0 || isRefused()))
-      return { errorCode: codes.FETCH_SESSION_ID_NOT_FOUND }
+    if (request.sessionEpoch > 0) return { errorCode: codes.FETCH_SESSION_ID_NOT_FOUND }
     const wanted: Wanted[] = []
     for (const { topic: name, topicId, partitions } of request.topics)
       for (const { partition: number, fetchOffset: offset, partitionMaxBytes: bytesMax } of partitions) {
         const partition = await attempt(() => {
-          checkIsolation(session, request.isolationLevel)
+          checkIsolation(request.isolationLevel)
           return onlinePartitionOf(topicOf(session, { name, topicId }, 'read'), number)
         })
         wanted.push({ offset, bytesMax, partition })
@@ -55,11 +53,11 @@ export const fetchHandlers: Handlers<'fetch' | 'listOffsets'> = {
     topics: await each(topics, async ({ name, partitions }) => {
       const mentions = Map.groupBy(partitions, ({ partitionIndex }) => partitionIndex)
       const find = (number: number, time: number) => {
-        checkIsolation(session, isolationLevel)
+        checkIsolation(isolationLevel)
         if (mentions.get(number)?.length !== 1)
-          failIfExact(session, 'INVALID_REQUEST', 'listing the offsets of a partition twice')
+          failInvalid('INVALID_REQUEST', 'listing the offsets of a partition twice')
         if (time < 0 && version < (timesFrom[-time - 1] ?? Number.POSITIVE_INFINITY))
-          failIfExact(session, 'UNSUPPORTED_VERSION', 'a special timestamp that the version of the request lacks')
+          failInvalid('UNSUPPORTED_VERSION', 'a special timestamp that the version of the request lacks')
         return offsetOf(onlinePartitionOf(topicOf(session, { name }, 'see'), number), time, isolationLevel)
       }
       const found = await each(partitions, async ({ partitionIndex, timestamp }) => {
@@ -70,8 +68,8 @@ export const fetchHandlers: Handlers<'fetch' | 'listOffsets'> = {
   }),
 }
 
-function checkIsolation(session: Session, level: number): void {
-  if (level < 0 || level > readCommitted) failIfExact(session, 'UNKNOWN_SERVER_ERROR', 'an unknown isolation level')
+function checkIsolation(level: number): void {
+  if (level < 0 || level > readCommitted) failInvalid('UNKNOWN_SERVER_ERROR', 'an unknown isolation level')
 }
 
 async function offsetOf(

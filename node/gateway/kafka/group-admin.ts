@@ -1,6 +1,6 @@
 /** The requests that list, describe and delete consumer groups. */
 import { clusterName } from '../../broker/acls.ts'
-import { attempt, codes, fail, failIfExact, isFailure, ofCoordinator } from './errors.ts'
+import { attempt, codes, fail, failInvalid, isFailure, ofCoordinator } from './errors.ts'
 import { byTopic } from './member-data.ts'
 import { bitsOf, each, type Handlers, ifCoordinator, type Session, uuidOf } from './session.ts'
 import { deleteShareGroup } from './share/admin.ts'
@@ -71,7 +71,7 @@ export const groupAdminHandlers: Handlers<'listGroups' | 'describeGroups' | 'con
           if (found.type !== 'consumer') fail('GROUP_ID_NOT_FOUND', `Group ${groupId} is not a consumer group.`)
           const keys = found.members.flatMap(({ partitions, target }) => [...partitions, ...target])
           if (byTopic(keys).some(({ log }) => logs.isHidden(log)))
-            failIfExact(session, 'TOPIC_AUTHORIZATION_FAILED', 'describing a group that reads a forbidden topic')
+            failInvalid('TOPIC_AUTHORIZATION_FAILED', 'describing a group that reads a forbidden topic')
           return found
         }, ofCoordinator)
         if (isFailure(group)) return { groupId, ...group }

@@ -2,7 +2,7 @@
 
 import { limits } from '../../base/limits.ts'
 import { partitionKeyOf } from '../../broker/logs.ts'
-import { attempt, codes, fail, failIfExact, isFailure, ofCoordinator } from './errors.ts'
+import { attempt, codes, fail, failInvalid, isFailure, ofCoordinator } from './errors.ts'
 import { assignmentOf, byTopic, shareIn, subscriptionIn } from './member-data.ts'
 import { type Call, each, type Handlers, logIdOf, uuidOf } from './session.ts'
 import { brokerLimitOf, groupConfigOf } from './shared-configs.ts'
@@ -84,8 +84,7 @@ export const groupHandlers: Handlers<
     const leave = (id: string, instance: string | null) =>
       attempt(() => session.coordinator.forGroup(groupId, 'leave', { id, instance }), ofCoordinator)
     if (version < 3) return leave(memberId, null)
-    if (groupId === '' && members.length === 0)
-      return (await attempt(() => failIfExact(session, 'INVALID_GROUP_ID', 'leaving a group without an id'))) ?? {}
+    if (groupId === '' && members.length === 0) return { errorCode: codes.INVALID_GROUP_ID }
     const results = await each(members, async (member) => ({
       errorCode: 0,
       ...member,
@@ -113,7 +112,7 @@ export const groupHandlers: Handlers<
         if ([request.groupId, request.instanceId, request.rackId].includes(''))
           fail('INVALID_REQUEST', 'a group id, an instance id or a rack id is empty')
         if ([request.groupId, memberId, request.instanceId, request.rackId].some((id) => id?.trim() === ''))
-          failIfExact(call.session, 'INVALID_REQUEST', 'a heartbeat with an id that has only spaces')
+          failInvalid('INVALID_REQUEST', 'a heartbeat with an id that has only spaces')
         if (generation < (request.instanceId === null ? -1 : -2)) fail('INVALID_REQUEST', 'the epoch is invalid')
         for (const name of names ?? []) logs.require(name, 'see')
         return coordinator.forGroup(request.groupId, 'beat', {

@@ -4,7 +4,7 @@ import { limits } from '../../base/limits.ts'
 import type { BrokerLog } from '../../broker/logs.ts'
 import { type Node, nodeIdOf } from './cluster.ts'
 import { noUuid } from './codec.ts'
-import { attempt, codes, fail, failIfExact, isFailure, ofCoordinator } from './errors.ts'
+import { attempt, codes, fail, isFailure, ofCoordinator } from './errors.ts'
 import {
   bitsOf,
   each,
@@ -61,8 +61,7 @@ export const metadataHandlers: Handlers<
   async describeTopicPartitions({ topics: asked, responsePartitionLimit, cursor }, { session }) {
     const names = new Set((asked.length === 0 ? visibleTopics(session) : asked).map(({ name }) => name))
     if (cursor !== null && (cursor.partitionIndex < 0 || (asked.length > 0 && !names.has(cursor.topicName)))) {
-      const checked = await attempt(() => failIfExact(session, 'INVALID_REQUEST', 'a cursor outside the asked topics'))
-      if (checked !== undefined) return { topics: asked.map(({ name }) => ({ name, errorCode: checked.errorCode })) }
+      return { topics: asked.map(({ name }) => ({ name, errorCode: codes.INVALID_REQUEST })) }
     }
     const nodes = session.cluster.nodes(session.client.ends)
     const topics = []

@@ -144,11 +144,11 @@ export const topicConfigs = new kit.OptionTable<Record<string, Config>>(headingO
     ...whole('int', arrayBytesMax, 1),
   },
   'remote.storage.enable': { ...kit.refused(noTiers, isFalse), ...flag(false) },
-  'unclean.leader.election.enable': {
-    ...kit.unmet('A partition without a majority stays offline until `grapevine log recover`.', isFalse),
-    ...flag(false),
-    synonym: 'unclean.leader.election.enable',
-  },
+  'unclean.leader.election.enable': harmless(
+    'No confirmed record is given up: a partition without a majority stays offline until `grapevine log recover`.',
+    flag(false),
+    'unclean.leader.election.enable',
+  ),
 })
 
 const topicDefaults = Object.values(topicConfigs.rows).flatMap(({ synonym, ...config }) =>

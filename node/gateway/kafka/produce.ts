@@ -16,7 +16,7 @@ import { blockCompressions } from '../../base/wire/block-compression.ts'
 import type { BrokerLog, BrokerPartition, LogStoredSettings, Turns } from '../../broker/logs.ts'
 import type { Request } from './codec.ts'
 import { propertyOf } from './configs.ts'
-import { attempt, codes, type Failure, fail, failIfExact, isFailure, type Replacements } from './errors.ts'
+import { attempt, codes, type Failure, fail, failInvalid, isFailure, type Replacements } from './errors.ts'
 import { type Call, each, type Handlers, onlinePartitionOf, topicOf } from './session.ts'
 
 interface Checked {
@@ -97,8 +97,7 @@ function checkedOf(
 ): Outcome {
   const partition = onlinePartitionOf(log, index)
   const { settings } = log
-  if (internalTopics.includes(log.name))
-    failIfExact(session, 'INVALID_TOPIC_EXCEPTION', 'producing to an internal topic')
+  if (internalTopics.includes(log.name)) failInvalid('INVALID_TOPIC_EXCEPTION', 'producing to an internal topic')
   const bytesMax = Math.min(Number(propertyOf(settings, 'max.message.bytes')), limits.logBatchBytesMax)
   if (block === null || !hasWholeBlock(block))
     fail('INVALID_RECORD', 'the request has no whole batch for the partition')

@@ -4,7 +4,7 @@ import { nodeIdOf } from './cluster.ts'
 import { noUuid, type Request } from './codec.ts'
 import { describeTopic } from './config-admin.ts'
 import { checked, consistent } from './configs.ts'
-import { attempt, fail, failIfExact, isFailure, ofAdministration } from './errors.ts'
+import { attempt, fail, failInvalid, isFailure, ofAdministration } from './errors.ts'
 import { topicConfigs } from './options.ts'
 import { each, type Handlers, isTopicName, partitionOf, type Session, topicOf, uuidOf } from './session.ts'
 import { newTopicOf } from './shared-configs.ts'
@@ -124,16 +124,15 @@ async function create(session: Session, topic: NewTopic, isOnlyChecked: boolean)
 }
 
 function checkName(session: Session, name: string): void {
-  const { unmet, logs } = session.scope
-  if (name === '__cluster_metadata')
-    failIfExact(session, 'INVALID_REQUEST', "a topic with the name of Kafka's metadata log")
+  const { logs } = session.scope
+  if (name === '__cluster_metadata') failInvalid('INVALID_REQUEST', "a topic with the name of Kafka's metadata log")
   const plain = name.replaceAll('.', '_')
-  // Searching all topics would slow down creating many of them, so only `--exact` finds every collision.
-  const others = unmet.isExact
+  // Searching all topics slows down creating many of them, so it is avoided for the names with few spellings.
+  const others = /[._].*[._]/.test(name)
     ? logs.list().map((log) => log.name)
     : [plain, name.replaceAll('_', '.')].filter((other) => logs.idOf(other) !== undefined)
   if (others.some((other) => other.replaceAll('.', '_') === plain))
-    failIfExact(session, 'INVALID_TOPIC_EXCEPTION', 'a topic name that differs from another only in "." and "_"')
+    failInvalid('INVALID_TOPIC_EXCEPTION', 'a topic name that differs from another only in "." and "_"')
 }
 
 /** Returns the numbers of partitions and replicas that a client asks for. -1 stands for the default. */
@@ -153,8 +152,10 @@ function shapeOf(session: Session, topic: NewTopic): { partitions: number; facto
   if (factor === 0 || factor < -1 || factor > 5)
     fail('INVALID_REPLICATION_FACTOR', 'The replication factor must be from 1 to 5.')
   if (partitions !== -1) checkPartitions(partitions)
-  if (factor > session.scope.logs.members.length)
-    failIfExact(session, 'INVALID_REPLICATION_FACTOR', 'a topic with more replicas than there are brokers')
+  const { logs, unmet } = session.scope
+  const reason = 'The topic has fewer replicas until more peers join.'
+  if (factor > logs.memberCount && !unmet.tolerate('Kafka', 'a replication factor above the number of brokers', reason))
+    failInvalid('INVALID_REPLICATION_FACTOR', 'a topic with more replicas than there are brokers')
   return { partitions, factor }
 }
 
@@ -164,7 +165,7 @@ function checkBrokers(session: Session, assignments: readonly { brokerIds: reado
     brokerIds.length === assignments[0]?.brokerIds.length &&
     known.filter((id) => brokerIds.includes(id)).length === Math.max(1, brokerIds.length)
   if (!assignments.every(isValid))
-    failIfExact(session, 'INVALID_REPLICA_ASSIGNMENT', 'an assignment with unknown, repeated or unequally many brokers')
+    failInvalid('INVALID_REPLICA_ASSIGNMENT', 'an assignment with unknown, repeated or unequally many brokers')
 }
 
 function checkPartitions(count: number): void {

@@ -20,7 +20,7 @@ export function honoured<T>(shape: z.ZodType<T>, note = ''): Option<T> {
   return { treatment: 'honoured', note, shape }
 }
 
-/** A hint for tuning. An option that changes delivery, order, retention or security is never harmless. */
+/** An option whose absence costs only speed, or makes things stricter. One that promises protection never is. */
 export function harmless(note: string, shape: z.ZodType = z.unknown()): Option {
   return { treatment: 'harmless', note, shape }
 }
@@ -29,7 +29,7 @@ export function refused(note: string, isNeutral: (value: unknown) => boolean = (
   return { treatment: 'refused', note, shape: z.unknown(), isNeutral }
 }
 
-/** An option that a release accepted, but that is out of reach. The peer reports it, and `--strict` refuses it. */
+/** An option that is out of reach. A strict peer refuses it, and a peer that stands in for a cloud reports it. */
 export function unmet(note: string, isNeutral: (value: unknown) => boolean = () => false): Option {
   return { treatment: 'unmet', note, shape: z.unknown(), isNeutral }
 }

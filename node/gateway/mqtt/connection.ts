@@ -188,7 +188,7 @@ export class Connection implements Conversation {
     if (isRouted && scope.exchanges.known(topicExchange) === undefined)
       await scope.exchanges.provide(topicExchange, 'topic')
     if (!isRouted && scope.exchanges.known(topicExchange) !== undefined)
-      scope.unmet.tolerate(
+      scope.unmet.report(
         'MQTT',
         topicExchange,
         'MQTT does not reach this exchange. For that, start with `--dialect rabbitmq`.',

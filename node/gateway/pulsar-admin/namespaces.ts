@@ -68,7 +68,6 @@ function isEmpty(value: unknown): boolean {
 function stepsOf(call: Call, name: PolicyName, method: string, value: unknown): Step[] {
   const route = `${method} namespaces/*/*/${name}`
   const stepOf = (body: unknown) => ({ route, body: checkPolicy(name, body, 412) })
-  // Earlier releases ignored the clusters of a new namespace.
   if (name === 'replication' && !policies.rows.replication.isNeutral?.(value)) {
     const reason = 'There is one cluster, so messages are not copied to others.'
     if (call.broker.unmet.tolerate(policies.heading.system, 'replication_clusters', reason)) return []

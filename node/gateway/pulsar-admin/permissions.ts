@@ -1,11 +1,12 @@
 /** The routes for permissions. */
 import { alternativesIn } from '../../base/wire/name-pattern.ts'
 import { type Account, isReadOnly } from '../../broker/accounts.ts'
+import { grantOn, type Right } from '../../broker/permissions.ts'
 import { tenantOf } from '../../broker/tenancy.ts'
 import { splitPartition } from '../pulsar/names.ts'
 import { administeredNamespace, type Call, type Routes, refuse } from './call.ts'
 import { type Actions, actions, isOfTopic, rights, setGrant } from './grants.ts'
-import { nameIn } from './topics.ts'
+import { logIn, nameIn } from './topics.ts'
 
 export const permissionRoutes: Routes = {
   'GET namespaces/*/*/permissions/subscription': (call) => grantsIn(call, () => undefined),
@@ -28,22 +29,29 @@ export const permissionRoutes: Routes = {
 }
 
 export function topicPermissionRoutes(domain: string): Routes {
-  const logIn = (call: Call) => {
-    const { log } = nameIn(call, domain)
-    return splitPartition(log) === undefined ? log : refuse(405, 'Permissions apply to the whole partitioned topic')
+  const placeIn = async (call: Call) => {
+    const namespace = await administeredNamespace(call)
+    if (splitPartition(nameIn(call, domain).log) !== undefined)
+      refuse(405, 'Permissions apply to the whole partitioned topic')
+    // As in Pulsar, the topic must exist.
+    return { namespace, log: (await logIn(call, domain)).log }
   }
   return {
-    [`GET ${domain}/*/*/*/permissions`]: (call) =>
-      grantsIn(call, (account, namespace) => {
-        const granted = actions.element.options.filter((action) => account.may(rights[action], namespace, logIn(call)))
+    [`GET ${domain}/*/*/*/permissions`]: async (call) => {
+      const { log } = await placeIn(call)
+      return grantsIn(call, (account, namespace) => {
+        const has = (right: Right) =>
+          account.may(right, namespace, log.name) || account.hasGrant(right, namespace, grantOn(log))
+        const granted = actions.element.options.filter((action) => has(rights[action]))
         return granted.length > 0 ? granted : undefined
-      }),
+      })
+    },
     [`POST ${domain}/*/*/*/permissions/*`]: async (call) => {
-      const namespace = await administeredNamespace(call)
-      await setGrant(call, granteeOf(call, namespace), { namespace, log: logIn(call) }, actions.parse(call.body))
+      const account = granteeOf(call, await administeredNamespace(call))
+      await setGrant(call, account, await placeIn(call), actions.parse(call.body))
     },
     [`DELETE ${domain}/*/*/*/permissions/*`]: async (call) => {
-      const place = { namespace: await administeredNamespace(call), log: logIn(call) }
+      const place = await placeIn(call)
       const account = call.broker.users.accounts.find(call.names.at(-1) ?? '')
       if (account === undefined || !(await setGrant(call, account, place, [])))
         refuse(412, 'Permissions are not set at the topic level')

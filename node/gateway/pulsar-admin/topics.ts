@@ -45,7 +45,7 @@ export function topicRoutes(domain: string): Routes {
     if (isPartitioned(log) !== hasPartitions) refuse(409, `The topic is ${hasPartitions ? 'not ' : ''}partitioned`)
     if (!call.options.force) await Promise.all(topicsIn(scope, log).map(requireUnused))
     // The grants go first, because a repeated request would not find the deleted topic.
-    await revokeGrants(call, { namespace, log: log.name })
+    await revokeGrants(call, { namespace, log })
     await log.delete()
     await deleteSchemasOf(scope, log.name)
   }

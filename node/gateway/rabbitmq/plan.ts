@@ -107,7 +107,7 @@ export class Planner {
       return this.#skip('queue', queue, 'it is a stream, but a queue of another type has its name')
     const settings = { durable, exclusive, autoDelete, arguments: queue.arguments }
     checkArguments(settings.arguments, name, this.#scopeOf(vhost))
-    checkQueueType(this.#scopeOf(vhost), name, settings)
+    checkQueueType(name, settings)
     if (!isStoredOnDisk(vhost, name, settings))
       return this.#skip('queue', queue, 'it is not durable, so the applications that use it declare it')
     const found = await this.#scopeOf(vhost).queues.find(name)

@@ -71,7 +71,7 @@ export function queryOf(search: URLSearchParams, unmet: UnmetOptions): Request['
   return query
 }
 
-/** For a request that earlier releases carried out. Other peers report it and go on. */
+/** A peer that is not strict reports the request, and carries it out. */
 export function refuseIfStrict({ unmet }: Pick<Request, 'unmet'>, code: number, what: string, advice: string): void {
   if (!unmet.tolerate(system, what, advice)) fail(code, `This peer refuses ${what}. ${advice}`)
 }

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { jsonOf } from '../../base/wire/json.ts'
 import { harmless, honoured, type Option, OptionTable, refused, unmet } from '../kit/option-table.ts'
+import { onlyAllows, policyCharsMax, policyNote } from '../sqs/statements.ts'
 
 const heading = { system: 'SNS', version: '2010-03-31' }
 const flag = z.enum(['true', 'false'])
@@ -35,7 +36,7 @@ export const topicAttributes = new OptionTable(
     ),
     ArchivePolicy: refused('Topics keep no messages.', isOff),
     DataProtectionPolicy: refused('Grapevine does not inspect messages for sensitive data.', isOff),
-    Policy: { ...unmet("Only the permissions of Grapevine's users decide access.", isEmpty), shape: jsonUpTo(30_720) },
+    Policy: { ...unmet(policyNote, onlyAllows), shape: jsonUpTo(policyCharsMax) },
     KmsMasterKeyId: {
       ...unmet('Grapevine does not encrypt stored messages: encrypt the disk instead.', isEmpty),
       shape: short,
@@ -53,10 +54,7 @@ export const subscriptionAttributes = new OptionTable(
     DeliveryPolicy: harmless('It only tunes deliveries over HTTP.', jsonUpTo(2_048)),
     ReplayPolicy: refused('Topics keep no messages.', isOff),
     SubscriptionRoleArn: refused('It is only for Firehose.', isEmpty),
-    RedrivePolicy: {
-      ...unmet('If a queue does not take a message, the publisher gets an error instead.', isEmpty),
-      shape: short,
-    },
+    RedrivePolicy: harmless('If a queue does not take a message, the publisher gets an error instead.', short),
   },
 )
 

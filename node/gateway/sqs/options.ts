@@ -1,6 +1,7 @@
 /** The queue attributes that a client of SQS can set. As at Amazon, unknown attributes are refused. */
 import { z } from 'zod'
 import { harmless, honoured, OptionTable, unmet } from '../kit/option-table.ts'
+import { onlyAllows, policyNote } from './statements.ts'
 
 const range = (min: number, max: number) =>
   z
@@ -29,7 +30,7 @@ export const queueAttributes = new OptionTable(
     DeduplicationScope: honoured(choice('queue', 'messageGroup'), 'A change applies at once.'),
     FifoThroughputLimit: harmless('Grapevine does not throttle FIFO queues.', choice('perQueue', 'perMessageGroupId')),
     KmsDataKeyReusePeriodSeconds: harmless('It only tunes `KmsMasterKeyId`.', range(60, 86_400)),
-    Policy: unmet("Only the permissions of Grapevine's users decide access.", (value) => value === ''),
+    Policy: unmet(policyNote, onlyAllows),
     KmsMasterKeyId: unmet(noEncryption, (value) => value === ''),
     SqsManagedSseEnabled: { ...unmet(noEncryption, (value) => value === 'false'), shape: flag },
   },

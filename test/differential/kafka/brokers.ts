@@ -59,7 +59,7 @@ export async function startPeers(tools: Tools, main?: string): Promise<string[]>
   const here = new Neighbourhood(tools, main)
   const start = async (_, node: number) => {
     const address = `127.0.0.1:${await freePort()}`
-    const args = ['--serve', `kafka=${address}`, '--expect-peers', `${nodes}`, '--exact']
+    const args = ['--serve', `kafka=${address}`, '--expect-peers', `${nodes}`]
     return { address, peer: await here.up(`peer-${node}`, args) }
   }
   const started = await Promise.all(Array.from({ length: nodes }, start))

@@ -38,22 +38,22 @@ test('a consumer without a group id keeps offsets', async ({ use }) => {
   assert.is(groups[0].topics[0].partitions[0].committedOffset, 5)
 })
 
-for (const exact of [false, true])
-  test(`what a release accepted is ${exact ? 'refused with exact' : 'reported, and still accepted'}`, async ({
+for (const strict of [false, true])
+  test(`what Kafka refuses is refused, ${strict ? 'and so are too many replicas' : 'but too many replicas are only reported'}`, async ({
     use,
   }) => {
-    const { client, peer } = await start(use, { exact })
+    const { client, peer } = await start(use, { strict })
     const events = eventsOf(peer)
-    await create(client, 'a.b')
+    await create(client, 'a.b_c')
     await create(client, '__consumer_offsets')
     const outcomes = [
-      await create(client, 'a_b'),
+      await create(client, 'a_b.c'),
       await create(client, 'wide', {}, { replicationFactor: 3 }),
       await produce(client, '__consumer_offsets', [{ value: 'a' }]),
     ]
     const refusals = ['INVALID_TOPIC_EXCEPTION', 'INVALID_REPLICATION_FACTOR', 'INVALID_TOPIC_EXCEPTION']
-    assert.equal(outcomes, exact ? refusals : ['OK', 'OK', 'OK'])
-    assert.is(events.filter(({ type }) => type === 'request-invalid').length, exact ? 0 : 3)
+    assert.equal(outcomes, strict ? refusals : refusals.with(1, 'OK'))
+    assert.is(events.filter(({ type }) => type === 'option-unmet').length, strict ? 0 : 1)
   })
 
 test('the error for an invalid config names the valid values', async ({ use }) => {

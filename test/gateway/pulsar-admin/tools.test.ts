@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import { anybody } from '../../../node/broker/permissions.ts'
 import { brokerOf } from '../../../node/gateway/contract.ts'
+import { connectPeer, startGateway } from '../../../node/index.ts'
 import { servePulsar } from '../../../node/pulsar.ts'
 import { servePulsarAdmin } from '../../../node/pulsar-admin.ts'
 import { codeOf, peerOf } from '../../helper/mesh.ts'
@@ -78,6 +79,32 @@ test('a grant on a topic allows only that topic, and concurrent grants all count
     [204, 412],
   )
   assert.equal(await outcomes(), [false, true, false, false])
+})
+
+test('a grant covers no queue of that name, and ends however its topic is deleted', async ({ use }) => {
+  const peer = await peerOf(use)
+  await peer.users.add('ann', { password: 'secret' })
+  const admin = await adminAt(use, peer, { users: { root: 'secret' } })
+  assert.is(await admin(`POST ${topic}/permissions/ann`, ['consume']), 404)
+  await admin(`PUT ${topic}`)
+  await admin(`POST ${topic}/permissions/ann`, ['produce', 'consume'])
+  await peer.queue('t').send('private')
+  const { address: api } = use(await startGateway({ peer }))
+  const ann = use(await connectPeer({ api, user: 'ann', password: 'secret' }))
+  assert.equal(
+    [await codeOf(ann.queue('t').receive()), await codeOf(ann.queue('t').send(1))],
+    ['ApiFailed', 'ApiFailed'],
+  )
+
+  const { address } = use(await servePulsar({ peer, listen: '127.0.0.1:0' }))
+  const client = await PulsarClient.open(use, address, { token: 'ann:secret' })
+  assert.is(await codeOf(client.producer('t')), 'none')
+  await peer.log('t').delete()
+  await admin(`PUT ${topic}`)
+  assert.equal(
+    [await codeOf(client.producer('t')), await admin(`GET ${topic}/permissions`)],
+    ['AuthorizationError', {}],
+  )
 })
 
 test("deleting a topic ends its grants, but not an operator's pattern", async ({ use }) => {

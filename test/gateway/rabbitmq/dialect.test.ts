@@ -317,15 +317,10 @@ test('an unknown dialect is refused', async ({ use }) => {
   assert.is(await codeOf(serveMqtt({ peer: await peerOf(use), ...rabbit, dialect: 'other' })), 'InvalidOption')
 })
 
-test('without exact, a request that RabbitMQ refuses is accepted and reported once', async ({ use }) => {
-  const endpoint = await endpointOf(use)
-  const [events, channel] = [eventsOf(endpoint.peer), await channelTo(use, endpoint)]
-  for (const name of ['a', 'b'])
-    await channel.assertQueue(name, { exclusive: true, arguments: { 'x-queue-type': 'quorum' } })
-  assert.equal(
-    events.filter(({ type }) => type === 'request-invalid').map(({ request }) => request),
-    ['an exclusive quorum queue'],
-  )
+test('a peer that is not strict also refuses a request that RabbitMQ refuses', async ({ use }) => {
+  const channel = await channelTo(use, await endpointOf(use))
+  const declaring = channel.assertQueue('a', { exclusive: true, arguments: { 'x-queue-type': 'quorum' } })
+  assert.match(await declaring.catch(String), 'RabbitMQ refuses an exclusive quorum queue')
 })
 
 test.run()

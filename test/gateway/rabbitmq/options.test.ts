@@ -258,14 +258,15 @@ testEffects(test, tables.queryParameters, prepare, {
 
 test('an unmet option is reported, and a strict peer refuses it but takes unknown arguments', async ({ use }) => {
   const requests = {
-    'x-max-age': (channel) => channel.assertQueue('a', { arguments: { 'x-max-age': '1D' } }),
+    'x-quorum-initial-group-size': (channel) =>
+      channel.assertQueue('a', { arguments: { 'x-queue-type': 'quorum', 'x-quorum-initial-group-size': 5 } }),
   }
   const [lenient, strict] = [await endpointOf(use), await endpointOf(use, await peerOf(use, { strict: true }))]
   for (const [option, request] of Object.entries(requests)) {
     const channels = [await channelTo(use, lenient), await channelTo(use, strict)]
     for (const channel of channels)
       await channel.assertQueue('q', {
-        arguments: { 'x-own': 1, 'x-queue-mode': 'lazy', 'x-quorum-initial-group-size': 3 },
+        arguments: { 'x-own': 1, 'x-queue-type': 'quorum', 'x-quorum-initial-group-size': 3 },
       })
     await request(channels[0])
     assert.match(await refusalOf(request(channels[1])), `PRECONDITION_FAILED - invalid arg '${option}'`)

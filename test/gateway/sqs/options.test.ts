@@ -121,7 +121,9 @@ test('access policies, encryption and purging by a reader are reported, or refus
       (await sqs.getQueueAttributes({ QueueUrl, AttributeNames: ['All'] })).Attributes.SqsManagedSseEnabled,
       String(!strict),
     )
-    const given = { Policy: '{}', KmsMasterKeyId: 'k', SqsManagedSseEnabled: 'true' }
+    const policyOf = (...effects) => JSON.stringify({ Statement: effects.map((Effect) => ({ Effect, Action: '*' })) })
+    await sqs.setQueueAttributes({ QueueUrl, Attributes: { Policy: policyOf('Allow', 'Allow') } })
+    const given = { Policy: policyOf('Allow', 'Deny'), KmsMasterKeyId: 'k', SqsManagedSseEnabled: 'true' }
     for (const [name, value] of Object.entries(given)) {
       const request = sqs.setQueueAttributes({ QueueUrl, Attributes: { [name]: value } })
       if (strict) assert.match(await refusalOf(request), 'InvalidAttributeValue')

@@ -90,18 +90,18 @@ test('a strict peer refuses unmet options, and its queues deliver by priority on
   for (const strict of [false, true]) {
     const server = await serverOf(use, { peer: await peerOf(use, { strict }) })
     const [client, destination] = [await StompClient.to(use, server), '/queue/jobs']
-    for (const [command, headers] of [
+    for (const [command, headers, isUnmet] of [
       ['SEND', { JMSXGroupSeq: -1 }],
-      ['SUBSCRIBE', { id: 'a', transformation: 'jms-map-json' }],
+      ['SUBSCRIBE', { id: 'a', transformation: 'jms-map-json' }, true],
       ['SUBSCRIBE', { id: 'b', 'activemq.maximumPendingMessageLimit': 9 }],
     ]) {
       const answer = await (await StompClient.to(use, server)).answerTo(command, {
         destination: '/queue/other',
         ...headers,
       })
-      assert.is(answer.command, strict ? 'ERROR' : 'RECEIPT')
+      assert.is(answer.command, strict && isUnmet ? 'ERROR' : 'RECEIPT')
     }
-    assert.is((await server.peer.status()).troubles.length, strict ? 0 : 3)
+    assert.is((await server.peer.status()).troubles.length, strict ? 0 : 1)
     const order = async () => {
       for (const priority of '19') await client.ask('SEND', { destination, priority }, priority)
       await client.ask('SUBSCRIBE', { destination, id: 'c' })

@@ -6,7 +6,6 @@ import type { StreamStart } from '../../../broker/consumer.ts'
 import type { BrokerQueue } from '../../../broker/queue.ts'
 import type { Scope } from '../../../broker/scope.ts'
 import { existingExchange } from '../../amqp091/exchanges.ts'
-import { noFilters } from '../../amqp091/options.ts'
 import { createReplies, declareQueue } from '../../amqp091/queues.ts'
 import { streamStartOf } from '../../amqp091/streams.ts'
 import type { Broker } from '../../contract.ts'
@@ -87,7 +86,7 @@ export class RabbitDialect {
       const isDescribed = isTyped(each) && each.type === 'described'
       const kind = isDescribed ? each.descriptor : undefined
       // RabbitMQ also lets other messages pass these two filters, so clients must check each message.
-      if (looseFilters.includes(kind) && this.scope.unmet.tolerate('RabbitMQ', 'x-stream-filter', noFilters)) continue
+      if (looseFilters.includes(kind)) continue
       if (!isDescribed || kind !== offsetFilter)
         throw new AmqpError('amqp:not-implemented', `the filter ${name} is not supported, only ${offsetFilter}`)
       from = fieldValueOf(each.value)

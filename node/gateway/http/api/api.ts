@@ -6,7 +6,7 @@ import { exchangeApi } from './exchange.ts'
 import { linkApi } from './link.ts'
 import { logApi } from './log.ts'
 import { monitorApi } from './monitor.ts'
-import { on, onGroup, readsSubjects, sendsTo } from './need.ts'
+import { on, onGroup, onTopic, readsSubjects, sendsTo } from './need.ts'
 import { pageApi } from './page.ts'
 import { peerApi } from './peer.ts'
 import { queueApi } from './queue.ts'
@@ -48,12 +48,12 @@ export type RouteOf<T> = { [R in Route]: Answer<R> extends T ? R : never }[Route
 export const sockets = {
   '/v1/publish': {
     summary: 'Publishes a stream of records.',
-    needs: on('write', 'topic'),
+    needs: onTopic('write'),
     records: sendsTo('topic'),
   },
   '/v1/subscribe': {
     summary: 'Delivers the records of a topic, or of all topics that match a pattern.',
-    needs: on('read', 'topic'),
+    needs: onTopic('read'),
   },
   '/v1/consume': {
     summary:
@@ -75,7 +75,7 @@ export const sockets = {
   },
   '/v1/respond': {
     summary: 'Registers a responder, which receives requests and sends replies.',
-    needs: on('read', 'topic'),
+    needs: onTopic('read'),
   },
   '/v1/events': {
     summary: 'Streams the events of the peer.',

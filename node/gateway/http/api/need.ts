@@ -32,6 +32,8 @@ export interface Permit {
   spend(namespace: unknown): void
   /** For a request that opens a queue. A new queue needs `configure`, and is refused with status 507 at the quota. */
   requireQueue(stored: unknown, how?: { mayBeTemporary: boolean }): void
+  /** For a request that creates a plain topic by using it. A new topic is refused with status 507 at the quota. */
+  requireTopic(stored: unknown): void
   /** Like `requireQueue`, for a queue that gets messages later. A new queue is created when the request succeeds. */
   requireTarget(stored: unknown): void
   /** For the topic or queue that takes the dead letters of `source`. Only the implicit `NAME.dead` is free. */
@@ -66,9 +68,16 @@ export function on(permission: Permission, field: string): Rule {
   return (input, permit) => permit.require(permission, input[field])
 }
 
+/** Like `on`, for a request that creates the topic if necessary. */
+export function onTopic(permission: Permission): Rule {
+  return all(on(permission, 'topic'), ({ topic }, permit) => permit.requireTopic(topic))
+}
+
 /** For a request that stores messages in the topic, queue or log in `field`. */
 export function sendsTo(field: string): Rule {
-  return all(on('write', field), (input, permit) => permit.spend(namespaceOf(String(input[field]))))
+  return all(field === 'topic' ? onTopic('write') : on('write', field), (input, permit) =>
+    permit.spend(namespaceOf(String(input[field]))),
+  )
 }
 
 /** Like `on`, for a field that may be missing, and that may be inside the object `within`. */
@@ -116,7 +125,7 @@ function choosesDeadLetters(field: string): Rule {
 /** For a `GroupOpening`. The readers of a topic or log choose the settings of their groups. */
 export function onGroup(permission: Permission): Rule {
   const ofQueue = onQueue(permission, 'topic')
-  const ofGroup = all(on(permission, 'topic'), choosesDeadLetters('topic'))
+  const ofGroup = all(onTopic(permission), choosesDeadLetters('topic'))
   return (input, permit) => {
     if (input.queue) return ofQueue(input, permit)
     ofGroup(input, permit)

@@ -15,7 +15,7 @@ import type { DeadLettersJson } from '../record-json.ts'
 import type { ShownRecords } from '../search.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
-import { all, on, onAny, onGroup, seenBy, sendsTo } from './need.ts'
+import { all, on, onAny, onGroup, onTopic, seenBy, sendsTo } from './need.ts'
 
 export const whole = z.coerce.number().int().min(0)
 
@@ -80,7 +80,7 @@ export const topicApi = {
   },
   'POST /v1/topic/configure': {
     summary: 'Changes the settings of a topic, and creates the topic if necessary. Omitted settings stay unchanged.',
-    needs: on('configure', 'topic'),
+    needs: onTopic('configure'),
     body: configureBody,
     answers: answer<TopicSettings>('TopicSettings'),
   },
@@ -97,7 +97,7 @@ export const topicApi = {
   'GET /v1/records': {
     summary:
       'Returns records of a topic, in the order in which this peer stored them or newest first. `key`, `header` (NAME or NAME=VALUE) and `text` (a part of the value) filter the records.',
-    needs: on('read', 'topic'),
+    needs: onTopic('read'),
     query: recordsQuery,
     answers: answer<ShownRecords>(
       '{ records, next, looked, lookedTo, startOffset, endOffset }: for the next page, pass `next` as `offset`, or as `before` if the order is `newest`. `lookedTo` is the time of the last scanned record',

@@ -9,9 +9,6 @@ import { requireShareGroup } from './settings.ts'
 export const shareGroupHandlers: Handlers<'shareGroupHeartbeat' | 'shareGroupDescribe'> = {
   async shareGroupHeartbeat({ groupId, memberId, memberEpoch, rackId, subscribedTopicNames: names }, call) {
     const { session } = call
-    // A group can be missing while clusters merge. Its members then join again, and Kafka's code would stop them.
-    const mayRejoin = memberEpoch !== 0 && !session.scope.unmet.isExact
-    const replacements = { ...ofCoordinator, ...(mayRejoin && { GROUP_ID_NOT_FOUND: 'UNKNOWN_MEMBER_ID' as const }) }
     const answer = await attempt(() => {
       if ([groupId, memberId, rackId].some((text) => text?.trim() === ''))
         fail('INVALID_REQUEST', 'a group id, a member id or a rack id is empty')
@@ -26,7 +23,7 @@ export const shareGroupHandlers: Handlers<'shareGroupHeartbeat' | 'shareGroupDes
         sessionMs: groupConfigOf(session, groupId, 'share.session.timeout.ms'),
         intervalMs: groupConfigOf(session, groupId, 'share.heartbeat.interval.ms'),
       })
-    }, replacements)
+    }, ofCoordinator)
     return isFailure(answer) ? answer : heartbeatOf(memberId, answer)
   },
 

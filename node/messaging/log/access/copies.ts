@@ -51,6 +51,11 @@ export class Copies {
     return Math.max(least, entry.replicas, this.#logs.placements.of(topic)?.to.length ?? 0)
   }
 
+  /** Includes the members that are down, or are still expected. */
+  get memberCount(): number {
+    return Math.max(this.peers.length, this.#members.expectedDisks)
+  }
+
   /** The running members. */
   get peers(): PeerId[] {
     return this.#members.cards().map(({ peer }) => peer)
