@@ -9,7 +9,7 @@ export function addInvite(program: Command): void {
   program
     .command('invite')
     .description(
-      'Print an invite that lets another peer join the cluster. Pass the invite to --join. It contains the addresses of the running peer and the cluster secret. With --expires or --once, it contains no secret, and the new peer gets the secret from the running peer.',
+      'Print an invite that lets another peer join the cluster. Start the new peer with the invite in GRAPEVINE_JOIN. It contains the addresses of the running peer and the cluster secret. With --expires or --once, it contains no secret, and the new peer gets the secret from the running peer.',
     )
     .option('--data <dir>', 'the data directory of the running peer')
     .option('--api <host:port>', apiDescription)

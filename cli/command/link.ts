@@ -6,7 +6,7 @@ import { mayDelete } from '../input/confirm.ts'
 import { reportDeleted } from '../noun/existing.ts'
 import type { Noun } from '../noun/noun.ts'
 import { each, period, size } from '../options/argument.ts'
-import { countOf, note, table, write, writeJson } from '../output.ts'
+import { closeOutputFile, countOf, note, table, write, writeJson } from '../output.ts'
 
 interface LinkOptions extends Omit<PlaceOptions, 'namespace'> {
   in?: string[] | false
@@ -24,7 +24,7 @@ export const link: Noun = {
   verbs: {
     invite: {
       description:
-        'Create or change a link on the hub, and print an invite for `up --link` that admits one site. Missing queues and logs are created.',
+        'Create or change a link on the hub, and print an invite that admits one site, which takes it in GRAPEVINE_LINK. Missing queues and logs are created.',
       define: (command) =>
         withSettings(command)
           .option(
@@ -92,9 +92,10 @@ function settingsIn(options: LinkOptions): LinkSettings {
 async function invite(name: string, options: LinkOptions & { expires?: number }): Promise<void> {
   const asked = { ...settingsIn(options), expiresMs: options.expires }
   const created = await withPeer(options, ({ peer }) => peer.links.invite(name, asked))
+  closeOutputFile()
   if (options.json) return writeJson(created)
   await write(`${created.invite}\n`)
-  note(`Start the site with --link and this invite before ${new Date(created.expiresAt).toISOString()}.`)
+  note(`Start the site with this invite in GRAPEVINE_LINK before ${new Date(created.expiresAt).toISOString()}.`)
 }
 
 async function list(options: PlaceOptions): Promise<void> {

@@ -1,7 +1,8 @@
 # Three peers that find each other through a headless service. Clients connect to `grapevine-clients`, without TLS.
 # With `kubectl port-forward`, use port 19092 for Kafka.
 # `no-admin` keeps the applications' login from managing the cluster. Add operators with `grapevine user create`.
-#   kubectl create secret generic grapevine --from-literal=mesh='a long secret' --from-literal=users=shop:PASSWORD
+#   kubectl create secret generic grapevine --from-file=users --from-file=mesh=<(openssl rand -hex 32 | tr -d '\n')
+# The file `users` has one NAME:PASSWORD per line.
 #   kubectl apply -f kubernetes.yaml
 # Scale down by one pod at a time, and then remove its peer. If the pod returns, `--rejoin` makes it a new peer.
 #   kubectl scale statefulset grapevine --replicas 4 && kubectl wait --for delete pod/grapevine-4

@@ -244,7 +244,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   invite: [
     'grapevine invite',
     'grapevine invite --once --expires 1h',
-    'grapevine up --join "$(ssh other grapevine invite)"',
+    'GRAPEVINE_JOIN=$(ssh other grapevine invite) grapevine up',
   ],
   demo: ['grapevine demo', 'grapevine demo --peers 4 --seconds 30 --no-open'],
   inventory: ['grapevine inventory', 'grapevine inventory consumers --namespace shop'],

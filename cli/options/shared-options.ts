@@ -49,7 +49,7 @@ export function networkOptions(): Option[] {
     ).argParser(each),
     new Option(
       '--join <addr>',
-      'a peer to join, given as a multiaddr (see --listen), an invite or dns:NAME[:PORT] (repeatable)',
+      'a peer to join, given as a multiaddr (see --listen), an invite or dns:NAME[:PORT]. An invite is a secret, so give it to `up` in GRAPEVINE_JOIN (repeatable)',
     ).argParser(each),
     new Option(
       '--mesh <secret>',

@@ -15,7 +15,7 @@ interface PushCommandOptions extends PlaceOptions {
 export function definePush(command: Command): Command {
   const secret = new Option(
     '--secret <secret>',
-    'the key that signs the requests: whsec_, followed by 24 to 64 bytes in base64 (default: the present secret, or a new one)',
+    'the key that signs the requests: whsec_, followed by 24 to 64 bytes in base64. Set it in the variable, because other accounts can see a command line (default: the present secret, or a new one)',
   )
   return command
     .argument('<queue>')

@@ -140,7 +140,7 @@ function addLinkOptions(command: Command): void {
   command
     .option(
       '--link <invite>',
-      'make this cluster a site of the hub that `link invite` printed this for (repeatable)',
+      'make this cluster a site of the hub that `link invite` printed this for. An invite is a secret, so give it in GRAPEVINE_LINK (repeatable)',
       each,
     )
     .option(

@@ -95,8 +95,9 @@ for (const [part, share] of shares(test, cases, 3))
       const second = await here.up('two', ['--no-discovery', '--name', 'two', '--join', first.addresses[0]])
       // The third peer is started with the command that `peer create` prints.
       const { command } = await json(first, 'peer create three')
-      const [, name, invite] = /^grapevine up --name (\S+) --data three --join '?([^\s']+)'?$/.exec(command) ?? []
-      const third = await here.up('three', ['--no-discovery', '--name', name, '--join', invite])
+      const [, invite, name] =
+        /^GRAPEVINE_JOIN='?([^\s']+)'? grapevine up --name (\S+) --data three$/.exec(command) ?? []
+      const third = await here.up('three', ['--no-discovery', '--name', name], { env: { GRAPEVINE_JOIN: invite } })
       const peers = [first, second, third]
       for (const peer of peers)
         await until(async () => (await peer.client.peers()).length === 3, 30_000, 'three members')

@@ -29,7 +29,7 @@ export function connectionFindings({ status, mesh = [], at }: Facts): Finding[] 
     wrong(
       'loopback-only',
       'This peer joins peers on other machines, but they cannot connect to it, because it listens only on loopback.',
-      'Restart the peer with --listen /ip4/0.0.0.0/tcp/4001 and a cluster secret (--mesh).',
+      'Restart the peer with --listen /ip4/0.0.0.0/tcp/4001 and a cluster secret in GRAPEVINE_MESH.',
     ),
   ]
 }
@@ -67,7 +67,7 @@ function secretFindings(status: PeerStatus, at: number): Finding[] {
       wrong(
         'other-mesh-secret',
         `The peer at ${certain.address} ${certain.reason}.`,
-        'This is expected if a rotation of the secret has locked out one of the two peers. Otherwise, start both peers with the same cluster secret (--mesh or GRAPEVINE_MESH), or join with an invite from `grapevine invite`.',
+        'This is expected if a rotation of the secret has locked out one of the two peers. Otherwise, start both peers with the same cluster secret in GRAPEVINE_MESH, or join with an invite from `grapevine invite`.',
       ),
     ]
   if (last === undefined) return []
@@ -92,12 +92,12 @@ function aloneFinding({ joins, settings }: PeerStatus): Finding {
     return risk(
       'alone',
       'This peer has found no other peer, so records are not replicated.',
-      'Start a second peer with its own data directory, not with a copy of this one. On another machine, run `grapevine up --join INVITE` with the invite that `grapevine invite` prints here.',
+      'Start a second peer with its own data directory, not with a copy of this one. On another machine, run `GRAPEVINE_JOIN=INVITE grapevine up` with the invite that `grapevine invite` prints here.',
     )
   return risk(
     'told-nobody',
     'This peer was started with --no-discovery and knows no other peer, so records are not replicated.',
-    'Restart the peer without --no-discovery, or with --join and the invite that `grapevine invite` prints on another peer.',
+    'Restart the peer without --no-discovery, or set GRAPEVINE_JOIN to the invite that `grapevine invite` prints on another peer.',
   )
 }
 
@@ -121,7 +121,7 @@ function joinFinding({ address, failure = '' }: JoinStatus, finding: typeof risk
     'join-failing',
     `This peer cannot join ${address}: ${failure}.`,
     /secret/.test(failure)
-      ? 'Check the address, and start both peers with the same cluster secret (--mesh or GRAPEVINE_MESH).'
+      ? 'Check the address, and start both peers with the same cluster secret in GRAPEVINE_MESH.'
       : `Check the address, and check that a peer of this cluster is running there. ${ifRetired}`,
   )
 }

@@ -23,7 +23,7 @@ function refusedFindings({ name, state, problem }: LinkSummary): Finding[] {
     wrong(
       'link-refused',
       `The hub of link ${name} refuses this site: ${problem}.`,
-      `Run ${commandText('link invite', [name])} on the hub, and restart this peer with --link and the new invite. If the link is no longer needed, run ${commandText('link delete', [name])} here.`,
+      `Run ${commandText('link invite', [name])} on the hub, and restart this peer with the new invite in GRAPEVINE_LINK. If the link is no longer needed, run ${commandText('link delete', [name])} here.`,
     ),
   ]
 }

@@ -18,7 +18,7 @@ export function Peers({ id }: { id?: string | undefined }) {
       {peers === undefined ? <Loading /> : <PeerTable isMain peers={peers} />}
       <p class="soft">
         To add a peer, run <code>grapevine invite</code> on this machine. Then run{' '}
-        <code>grapevine up --join INVITE</code> on the new machine. To remove a peer, select its name.
+        <code>GRAPEVINE_JOIN=INVITE grapevine up</code> on the new machine. To remove a peer, select its name.
       </p>
       {mesh !== undefined && <Connections mesh={mesh} />}
     </>

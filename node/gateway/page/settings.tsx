@@ -88,7 +88,7 @@ function optionsOf({ mesh, settings }: PeerStatus): Option[] {
     },
     {
       option: '--mesh',
-      now: mesh === 'open' ? 'not set' : 'set',
+      now: mesh === 'open' ? 'not set' : mesh === 'account' ? "the account's" : 'set',
       meaning: 'The cluster secret. Without a secret, any peer that can reach the port can join the cluster.',
     },
   ]

@@ -63,4 +63,24 @@ test('a mutated stream is parsed, or refused with a WireError', () => {
   assert.ok(outcomes.parsed > 500 && outcomes.refused > 500, JSON.stringify(outcomes))
 })
 
+test('a batch is refused if its shared headers or its list are too large', () => {
+  const headers = { note: 'x'.repeat(1e6) }
+  const sharing = (length) =>
+    encodeParcels(Array.from({ length }, (_, position) => ({ origin: 'a', position, value: Buffer.alloc(0), headers })))
+  assert.is(decodeParcels(sharing(2)).length, 2)
+  assert.throws(() => decodeParcels(sharing(4_000)), /too large/)
+  const withList = (length) =>
+    encodeParcels([
+      {
+        origin: 'a',
+        position: 0,
+        value: Buffer.alloc(0),
+        headers: {},
+        exact: { ...exact, headers: Array(length).fill(['', '']) },
+      },
+    ])
+  assert.is(decodeParcels(withList(1_000)).length, 1)
+  assert.throws(() => decodeParcels(withList(400_000)), /malformed/)
+})
+
 test.run()

@@ -13,11 +13,13 @@ const newKey = () => ({ kid: randomUUID(), ...generateKeyPairSync('rsa', { modul
 /** The client `app` has the secret `secret`, and its tokens have all permissions. */
 export async function providerOf(use, { seconds = 600 } = {}) {
   let handle: RequestListener
-  const state = { keys: [newKey()], isDown: false, fetches: 0 }
+  const state = { keys: [newKey()], isDown: false, fetches: 0, oddKeys: [] as unknown[] }
   const server = createServer((request, response) => {
     if (state.isDown) return request.socket.destroy()
     state.fetches += Number(request.url === '/jwks')
-    handle(request, response)
+    if (request.url !== '/jwks' || state.oddKeys.length === 0) return handle(request, response)
+    const keys = state.keys.map(({ kid, publicKey }) => ({ kid, ...publicKey.export({ format: 'jwk' }) }))
+    response.end(JSON.stringify({ keys: [...state.oddKeys, ...keys] }))
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   use(() => void server.close().closeAllConnections())

@@ -43,6 +43,12 @@ test('a reset closes the socket', async (tools) => {
   await until(() => socket.readyState === WebSocket.CLOSED)
 })
 
+test('a web page cannot connect', async (tools) => {
+  const { port, accepted } = await listening(tools)
+  const [error] = await once(new WebSocket(`ws://127.0.0.1:${port}`, { origin: 'http://localhost:3000' }), 'error')
+  assert.equal([error.message, accepted], ['Unexpected server response: 401', []])
+})
+
 test('a message above the limit closes its connection, and the process goes on', async (tools) => {
   const socket = await (await listening(tools)).open()
   socket.send(Buffer.alloc(limits.webSocketMessageBytesMax + 1))
