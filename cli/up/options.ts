@@ -168,7 +168,7 @@ function addStorageOptions(command: Command): void {
     )
     .option(
       '--never-drop',
-      'keep the unacknowledged messages of all queues and durable subscribers of subjects, and records that no other replica has yet, despite --max-age, and refuse new messages at --max-bytes. Queues on logs and queues with `--overflow reject-publish` always do so',
+      'let --max-age and --max-bytes also spare the records of a topic that a group or a durable subscription has not acknowledged. At the size limit, publishes then fail',
     )
     .addOption(
       new Option(
@@ -180,12 +180,12 @@ function addStorageOptions(command: Command): void {
     )
     .option(
       '--max-age <duration>',
-      'remove records older than this, such as 30d, from topics and queues, even if they are undelivered (see --never-drop). Logs are not affected (default: keep all records)',
+      'remove records older than this, such as 30d, from topics (see --never-drop). Unacknowledged messages of queues and subjects, records without a second copy, and logs stay (default: keep all records)',
       age,
     )
     .option(
       '--max-bytes <size>',
-      'the size limit of each topic and each queue, such as 10GB. Above the limit, the oldest records are removed, even if they are undelivered (see --never-drop). Logs are not affected',
+      'the size limit of each topic and each queue, such as 10GB. Above the limit, a topic loses its oldest records (see --never-drop), and a queue refuses messages. Logs are not affected',
       size,
     )
     .option(

@@ -17,7 +17,6 @@ export const severeEvents = [
   'cluster-apart',
   'not-joined',
   'not-handed-over',
-  'unsent-removed',
   'storage-full',
   'storage-failed',
   'topic-full',

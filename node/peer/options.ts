@@ -92,8 +92,8 @@ export interface PeerOptions {
    */
   neverAlone?: boolean
   /**
-   * If true, neither `retention` nor the memory limit removes unacknowledged messages from a queue, or records that
-   * no other replica has yet. At a size limit, sends fail with `QueueTooLong` instead. Default: false.
+   * If true, `retention` also spares the records of a topic that a group or a durable subscription has not
+   * acknowledged. At the size limit, publishes then fail with `QueueTooLong`. Default: false.
    */
   neverDrop?: boolean
   /** Publishers are blocked while the disk has less free space. Default: 256 MiB, or a tenth of a smaller disk. */
@@ -141,8 +141,8 @@ export interface PeerOptions {
   /** How long a publish waits for other peers to confirm the record, in ms. Default: 30,000. */
   confirmTimeoutMs?: number
   /**
-   * Limits the age and the size of each topic on this peer. Retention removes the oldest records, even if they have not
-   * been delivered. By default, the peer keeps all records.
+   * Limits the age and the size of each topic on this peer. Retention removes the oldest records of a topic, but no
+   * unacknowledged message of a queue, and no record without its second copy. By default, the peer keeps all records.
    *
    * The peer removes whole files (segments) of up to 64 MiB. It removes a topic's newest segment only after the topic
    * has received no records for `maxAgeMs`.

@@ -38,8 +38,6 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
       )
     case 'not-joined':
       return wrong('not-joined', trouble.reason, 'Check the addresses in --join, and the cluster secret.')
-    case 'unsent-removed':
-      return wrong('unsent-removed', trouble.reason, 'To keep such records, restart the peer with --never-drop.')
     case 'topic-full':
       return wrong(
         'topic-full',

@@ -294,8 +294,6 @@ export type PeerEvent =
   | { type: 'not-joined'; reason: string; time: number }
   /** `drain()` has ended, but no other replica is known to have all records of these topics, of which 100 are named. */
   | { type: 'not-handed-over'; topics: TopicName[]; reason: string; time: number }
-  /** A limit has removed records that no other replica had. `records` counts those of the topic since the start. */
-  | { type: 'unsent-removed'; topic: TopicName; records: number; reason: string; time: number }
   /** The disk is full. The event repeats every few seconds, and names only one of the affected topics. */
   | { type: 'storage-full'; topic: TopicName; time: number }
   | { type: 'storage-failed'; topic: TopicName; time: number; reason: string }
@@ -324,7 +322,5 @@ export type PeerEvent =
   | { type: 'entry-skipped'; entry: string; author?: PeerId; reason: string; time: number }
   /** A client has set an option that is accepted without effect. See docs/reference/options.md. */
   | { type: 'option-unmet'; protocol: string; option: string; reason: string; time: number }
-  /** A client has sent a request that its own broker refuses. A peer with `exact` refuses it too. */
-  | { type: 'request-invalid'; protocol: string; request: string; time: number }
   /** Background work failed with an unexpected error. The peer's log has the stack trace. */
   | { type: 'task-failed'; task: string; reason: string; time: number }

@@ -233,6 +233,7 @@ export class Connection implements Conversation {
       sink: {
         hasRoom: () => this.#mqtt?.deliveries.hasRoom() ?? false,
         onMessage: (message, matched) => this.#mqtt?.deliveries.onMessage(message, matched),
+        onMissed: () => this.#fail(new MqttError('quota', 'the client is too slow, and has missed messages')),
       },
       onLost: (reason) =>
         reason === 'taken'

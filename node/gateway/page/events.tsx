@@ -98,7 +98,7 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
       return `${event.user} at ${event.address} made a change: ${event.action}`
     case 'not-joined':
     case 'not-handed-over':
-    case 'unsent-removed':
+    case 'cluster-apart':
     case 'state-damaged':
     case 'limit-reached':
       return event.reason
