@@ -46,7 +46,8 @@ export class SecondDisk {
   get disksMin(): number {
     const { members } = this.#options
     if (!members.isAdmitted) return Number.POSITIVE_INFINITY
-    if (members.aloneMember !== undefined) return 1
+    // The returning partner of a lone member has missed records, so its own copy is not enough.
+    if (members.aloneMember !== undefined) return members.isGone(members.me) ? 2 : 1
     if (members.disks.exist) return Math.min(2, Math.max(members.expectedDisks, this.ownDisks + members.disks.others))
     return Math.min(2, Math.max(members.inMemoryCount, Number(members.isJoining)))
   }
@@ -78,7 +79,7 @@ export class SecondDisk {
   witnessesFor(arbiters: readonly PeerId[]): Witnesses | undefined {
     const { members } = this.#options
     const count = this.disksMin
-    const counting = arbiters.filter((peer) => members.disks.counts(peer))
+    const counting = arbiters.filter((peer) => members.disks.counts(peer) && !members.isGone(peer))
     if (count <= 2 && counting.length === arbiters.length && arbiters.length > 1) return undefined
     const own = this.ownDisks > 0 ? [members.me] : []
     return { peers: [...new Set([...counting, ...own, ...members.reachable().take(2)])], count: Math.max(1, count) }

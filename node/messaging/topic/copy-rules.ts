@@ -52,7 +52,8 @@ export class TopicCopyRules implements CopyRules, Surroundings {
     if (!holders.some((peer) => zoneCopy.isElsewhere(peer)) && needsOtherZone(this, wait))
       return 'no peer in another zone has'
     if (!this.#isDurable) return undefined
-    const disks = holders.filter((peer) => members.disks.isEligible(peer) || members.disks.has(peer))
+    const isMember = (peer: PeerId) => members.disks.isEligible(peer) || members.disks.has(peer)
+    const disks = holders.filter((peer) => isMember(peer) && !members.isGone(peer))
     const needed = disksNeeded(this, wait)
     if (disks.length >= needed)
       return isMemory && this.#hasMessages && needed > 1 && zoneCopy.couldSpread(disks)

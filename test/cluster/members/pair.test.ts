@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert'
 import { restoredData } from '../../../node/cluster/backup/state.ts'
 import { aloneKey } from '../../../node/cluster/members/pair.ts'
-import { simulate } from '../../../sim/index.ts'
+import { drawPlan, runPlan, simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { assertHas, assertWaits, setUp, write } from './writes.ts'
@@ -86,6 +86,11 @@ for (let afterMs = 0; afterMs <= 600; afterMs += 60)
       await world.sleep(10_000)
       await assertHas(b, ['before', 'alone', ...taken])
     }))
+
+test('a returning leader confirms nothing alone when it learns that its partner goes on alone', async () => {
+  const { violations } = await runPlan(drawPlan(11, { seconds: 20, workload: ['log'] }))
+  assert.equal(violations, [])
+})
 
 test('meeting again ends the right to go on alone', () =>
   withPair(laptop, async (world, a, b) => {
