@@ -100,7 +100,7 @@ function sessionOf(words: string): string {
 test(
   'the three peers of the README keep a message when its peer is killed',
   async ({ dir }) => {
-    const { out, err } = await run(dir(), 'bash', ['-c', `${sessionOf('--mesh demo')}\nwait`])
+    const { out, err } = await run(dir(), 'bash', ['-c', `${sessionOf('kills peer c')}\nwait`])
     assert.match(err, 'sent 1, confirmed 1')
     assert.match(out, /^hello$/m, err)
   },

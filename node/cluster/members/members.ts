@@ -141,6 +141,12 @@ export class Members {
     return (entries.removalOf(peer) ?? entries.recordOf(peer)?.resignation) === 'begun'
   }
 
+  /** Whether this peer is a command in a member's directory, and has tried in vain to reach any other peer. */
+  get isLoneCommand(): boolean {
+    const { role, presence } = this.#options
+    return role === 'temporary' && this.entries.has(this.me) && presence.size === 0 && this.untried().length === 0
+  }
+
   /** Whether this peer has restarted as a guest, and still has to hand over. */
   get isResigning(): boolean {
     return this.#options.role === 'guest' && this.entries.has(this.me)

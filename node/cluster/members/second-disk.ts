@@ -75,6 +75,11 @@ export class SecondDisk {
     return needed > 0 && members.reachable().take(needed).toArray().length < needed
   }
 
+  /** Whether a wait for other members should fail at once. */
+  get isHopeless(): boolean {
+    return this.#options.members.isLoneCommand && this.needsOthers
+  }
+
   /** Returns the members that must answer a barrier, unless every majority of these arbiters has two members. */
   witnessesFor(arbiters: readonly PeerId[]): Witnesses | undefined {
     const { members } = this.#options
@@ -99,7 +104,8 @@ export class SecondDisk {
     if (!members.disks.exist) return `Missing: ${names}. A member in memory is given up after a minute of silence.`
     const command = `\`grapevine peer delete ${missing[0]?.slice(-6)} --force\``
     const lost = missing.length > 1 ? 'Remove each peer that is lost for good, as in' : 'If it is lost for good, run'
-    return `Start or reconnect ${names}. ${lost} ${command}.`
+    const start = members.isLoneCommand ? `Start ${names} with \`grapevine up\`` : `Start or reconnect ${names}`
+    return `${start}. ${lost} ${command}.`
   }
 
   async set(isOn: boolean): Promise<void> {

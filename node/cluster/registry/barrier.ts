@@ -51,6 +51,7 @@ export interface BarrierOptions {
   isStrict(): boolean
   /** Returns the members that must answer too, if the arbiters may be fewer than a confirmation needs (rule 5). */
   witnesses(): Witnesses | undefined
+  isHopeless(): boolean
   /** Says what to do about the silent peers. */
   advice(silent: readonly PeerId[]): string
   /** Connects to the peer if necessary, and keeps the connection. */
@@ -275,7 +276,7 @@ export class Barrier {
   }
 
   #tick(): void {
-    const { exchange, arbiters, linkTo, me, isStrict, witnesses } = this.#options
+    const { exchange, arbiters, linkTo, me, isStrict, isHopeless, witnesses } = this.#options
     const late = new Set<PeerId>()
     for (const [key, wait] of this.#waits) {
       if (wait.peer === undefined && !isStrict()) {
@@ -285,7 +286,7 @@ export class Barrier {
       }
       // A wait that has only just begun needs no second round.
       if (++wait.ticks === 1) continue
-      if (wait.ticks * limits.barrierRetryMs > limits.barrierTimeoutMs) {
+      if (wait.ticks * limits.barrierRetryMs > limits.barrierTimeoutMs || isHopeless()) {
         this.#waits.delete(key)
         wait.reject(this.#noMajority(wait))
       }

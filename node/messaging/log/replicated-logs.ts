@@ -283,6 +283,10 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       hasBlocks,
       send: (append) => {
         if (this.isClosed) appender.close(closedError())
+        if (this.#options.secondDisk.isHopeless) {
+          appender.close(this.noMajority(topic, log))
+          return false
+        }
         getOrAdd(this.appenders, topic, () => new Map()).set(publisher, appender)
         this.beginTicking()
         return this.#send(topic, { ...append, hasBlocks }, appender)

@@ -36,6 +36,8 @@ export interface CopyRules {
   lackOf(holders: readonly PeerId[], options: ConfirmOptions): string | undefined
   /** Returns the ticket of the barrier that a new wait needs (see `View`), or 0. */
   ticketFor?(options: ConfirmOptions): number
+  /** Whether a wait for other members should fail at once. */
+  isHopeless?(): boolean
   /** Says what to do about missing members, if any. */
   advice?(): string
   /** Whether a receipt counts the peer's copy. */
@@ -103,13 +105,14 @@ export class Confirmations {
     if (this.#closed) return Promise.reject(this.#closedError())
     return new Promise((resolve, reject) => {
       const { confirm, timeoutMs, among, mayStayInZone, isReplicated } = confirmOptions
-      const timer = this.#clock.after(timeoutMs, () => this.#onTimeout(waiting))
+      const waitMs = this.#options.copyRules?.isHopeless?.() ? 0 : timeoutMs
+      const timer = this.#clock.after(waitMs, () => this.#onTimeout(waiting))
       const waiting: Waiting = {
         feed,
         seq,
         time,
         confirm,
-        timeoutMs,
+        timeoutMs: waitMs,
         among,
         mayStayInZone,
         isReplicated,

@@ -42,6 +42,10 @@ export class TopicCopyRules implements CopyRules, Surroundings {
     return this.#lackOfCopies(holders, wait) ?? (isOutdated ? 'only a minority of the cluster has' : undefined)
   }
 
+  isHopeless(): boolean {
+    return this.#options.secondDisk.isHopeless
+  }
+
   advice(): string {
     return this.#options.secondDisk.advice()
   }

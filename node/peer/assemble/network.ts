@@ -214,6 +214,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       return friends.linkTo(peer)
     },
     isStrict: () => secondDisk.needsOthers,
+    isHopeless: () => secondDisk.isHopeless,
     witnesses: () => secondDisk.witnessesFor(claims.arbiters),
     advice: (silent) => secondDisk.advice(silent),
     freshMs: () => stretchedMs(limits.viewFreshMs, limits.viewFreshTrips, roundTrips.longestMs(claims.arbiters)),

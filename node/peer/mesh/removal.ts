@@ -179,7 +179,7 @@ export class Removal {
     const stuck = statuses.filter((log) => log.state.some(isStuck)).map(({ name }) => name)
     if (stuck.length > 0)
       refuse(
-        'a majority of the voters of % is unreachable, and may have the only replicas of confirmed records. Start those voters, or run `grapevine log recover` first',
+        'a majority of the voters of % is unreachable, and may have the only replicas of confirmed records. Start those voters, or force the removal and lose these records',
         [],
         stuck,
       )
