@@ -248,7 +248,7 @@ async function warnIfUnknown(peer: Peer, namespace: string): Promise<void> {
   })
 }
 
-function warn(sentence: string): void {
+export function warn(sentence: string): void {
   tell(`${paint('yellow', 'warning:')} ${sentence}`)
 }
 

@@ -1,8 +1,8 @@
 /** `grapevine peer delete`. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Member, Peer } from '../../node/index.ts'
-import { type PlaceOptions, withPeer } from '../connect/open.ts'
-import { countOf, note, peerText, tellIfUnexpected, warn, writeJson } from '../output.ts'
+import { type PlaceOptions, warn, withPeer } from '../connect/open.ts'
+import { countOf, note, peerText, tellIfUnexpected, writeJson } from '../output.ts'
 import { aborted } from '../process/stop.ts'
 
 const progressMs = 1_000
