@@ -5,7 +5,6 @@ import { limits } from '../limits.ts'
 import type { Headers } from '../types.ts'
 import { givenHeaders, packHeaders } from './pack.ts'
 import { bodyVersion, hasHeaders, hasKey, narrowMax } from './record.ts'
-import { utf8Length, writeUtf8 } from './utf8.ts'
 import { varintSize, writeVarint } from './varint.ts'
 
 export interface RecordInput {
@@ -18,7 +17,7 @@ export interface RecordInput {
 
 /** Returns the encoded size of the record and its table entry, or up to 2 bytes more. Throws `RecordTooLarge`. */
 export function recordSize(record: Omit<RecordInput, 'time'>, timeDelta = 0): number {
-  const keyBytes = record.key === undefined ? 0 : utf8Length(record.key)
+  const keyBytes = record.key === undefined ? 0 : Buffer.byteLength(record.key)
   if (keyBytes > limits.keyBytesMax) throw tooLarge("a record's key", keyBytes, limits.keyBytesMax)
   const headerBytes = headersSize(writtenHeaders(record.headers))
   const bytes = record.value.length + keyBytes + headerBytes
@@ -187,8 +186,9 @@ function writeRecord(body: Buffer, start: number, record: Omit<RecordInput, 'tim
 }
 
 function writeString(body: Buffer, at: number, text: string): number {
-  const length = utf8Length(text)
-  return writeUtf8(body, text, writeVarint(body, at, length), length)
+  const length = Buffer.byteLength(text)
+  const start = writeVarint(body, at, length)
+  return start + body.write(text, start, length)
 }
 
 function writeEnd(body: Buffer, at: number, width: number, end: number): void {
@@ -213,7 +213,7 @@ function headersSize(headers: Headers | undefined): number {
 }
 
 function stringSize(text: string): number {
-  const length = utf8Length(text)
+  const length = Buffer.byteLength(text)
   return varintSize(length) + length
 }
 

@@ -2,13 +2,14 @@
  * Reads the records in a batch body. Each record can be read without decoding the rest. `body.ts` builds the bodies.
  * See docs/internals/store.md, "Heads and batches", for the format.
  */
+
 import assert from 'node:assert/strict'
+import { isUtf8 } from 'node:buffer'
 import { limits } from '../limits.ts'
 import type { Headers } from '../types.ts'
 import { buffer, plain } from './bytes.ts'
 import { WireError } from './error.ts'
 import { unpackHeaders } from './pack.ts'
-import { checkUtf8, readUtf8 } from './utf8.ts'
 
 export const bodyVersion = 1
 export const hasKey = 1
@@ -98,12 +99,12 @@ export class RecordBatch {
 
   /** Validates the UTF-8 of the located record's key and headers. */
   #checkTexts(): void {
-    if (this.#key >= 0) checkUtf8(this.#text, this.#key, this.#keyEnd)
+    if (this.#key >= 0) readUtf8(this.#text, this.#key, this.#keyEnd)
     if (this.#headers < 0) return
     this.#at = this.#headers
     for (let left = 2 * this.#varint(this.#value); left > 0; left--) {
       const length = this.#varint(this.#value)
-      checkUtf8(this.#text, this.#at, this.#at + length)
+      readUtf8(this.#text, this.#at, this.#at + length)
       this.#at += length
     }
   }
@@ -291,4 +292,11 @@ function readTable(
     ends[i] = last = end
   }
   return ends
+}
+
+/** Throws `WireError` for invalid UTF-8, so that two different keys never decode to the same string. */
+function readUtf8(from: Buffer, start: number, end: number): string {
+  const text = from.toString('utf8', start, end)
+  if (text.includes('\ufffd') && !isUtf8(from.subarray(start, end))) throw new WireError('a string is not UTF-8')
+  return text
 }

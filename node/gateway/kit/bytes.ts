@@ -1,5 +1,4 @@
 /** Reads and writes the basic types of binary protocols. Numbers are big endian. */
-import { readAscii } from '../../base/wire/utf8.ts'
 
 const wordSize = 2 ** 32
 
@@ -34,13 +33,14 @@ export abstract class ByteReader {
   shortstr(): string {
     const length = this.octet()
     const start = this.#skip(length)
-    return readAscii(this.bytes, start, this.at) ?? this.bytes.toString('utf8', start, this.at)
+    return this.bytes.toString('utf8', start, this.at)
   }
 
-  /** Reads `length` bytes of text. `decode` is called only if the text is not ASCII. */
+  /** Reads `length` bytes of text. `decode` is called only if the bytes are not valid UTF-8. */
   text(length: number, decode: (bytes: Buffer) => string): string {
     const start = this.#skip(length)
-    return readAscii(this.bytes, start, this.at) ?? decode(this.bytes.subarray(start, this.at))
+    const text = this.bytes.toString('utf8', start, this.at)
+    return text.includes('\ufffd') ? decode(this.bytes.subarray(start, this.at)) : text
   }
 
   /** Reads bytes with a 32-bit length prefix. The result is a view, not a copy. */

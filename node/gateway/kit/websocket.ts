@@ -95,7 +95,6 @@ export class WebSocketStream implements ByteStream {
       socket.on('error', () => undefined)
       socket.on('message', (message: Buffer) => {
         this.#partialBytes = 0
-        this.events?.onPartial?.(0)
         this.onMessage(message)
       })
     })
@@ -147,6 +146,7 @@ export class WebSocketStream implements ByteStream {
   }
 
   protected onMessage(message: Buffer): void {
+    this.events?.onPartial?.(this.#partialBytes)
     this.events?.onData(message)
   }
 
@@ -186,6 +186,8 @@ const requestStart = 'G'.charCodeAt(0)
  */
 export class OptionalWebSocket extends WebSocketStream {
   #isPlain: boolean | undefined
+  /** The messages of the current chunk. They are passed on together, because some clients send one for each field. */
+  #messages: Buffer[] | undefined
 
   override write(chunks: readonly Uint8Array[]): void {
     if (this.#isPlain) this.inner.write(chunks)
@@ -197,12 +199,20 @@ export class OptionalWebSocket extends WebSocketStream {
       this.#isPlain = chunk[0] !== requestStart
       if (!this.#isPlain) this.#readRequest()
     }
-    if (this.#isPlain) this.events?.onData(chunk)
-    else super.onData(chunk)
+    if (this.#isPlain) {
+      this.events?.onData(chunk)
+      return
+    }
+    const messages: Buffer[] = []
+    this.#messages = messages
+    super.onData(chunk)
+    this.#messages = undefined
+    this.onMessage(messages.length === 1 ? (messages[0] as Buffer) : Buffer.concat(messages))
   }
 
   protected override onMessage(message: Buffer): void {
-    if (message.length > 0) super.onMessage(message)
+    if (this.#messages !== undefined) this.#messages.push(message)
+    else if (message.length > 0) super.onMessage(message)
   }
 
   protected override onSent(): void {

@@ -1,6 +1,5 @@
 /** Decodes the usual forms of the two frequent packets. `mqtt-packet` takes several times as long for them. */
 import type { Packet, QoS } from 'mqtt-packet'
-import { readAscii } from '../../base/wire/utf8.ts'
 import { isSafeText } from './text.ts'
 
 const [publishType, pubackByte] = [3, 0x40]
@@ -18,8 +17,8 @@ export function plainPacketOf(bytes: Buffer, version: number): Packet | undefine
   const topicEnd = start + 2 + bytes.readUInt16BE(start)
   const bodyAt = topicEnd + (qos > 0 ? 2 : 0) + (version === 5 ? 1 : 0)
   if (bodyAt > bytes.length || (version === 5 && bytes[bodyAt - 1] !== 0)) return undefined
-  const topic = readAscii(bytes, start + 2, topicEnd)
-  if (topic === undefined || !isSafeText(topic)) return undefined
+  const topic = bytes.toString('utf8', start + 2, topicEnd)
+  if (topic.includes('\ufffd') || !isSafeText(topic)) return undefined
   return {
     cmd: 'publish',
     qos: qos as QoS,
