@@ -91,11 +91,11 @@ async function secretsOf(
   const adopted = data === null || changeMesh ? undefined : await adoptedSecretIn(data)
   // An invite can bring the account's secret.
   if (mesh !== '' || invitation !== undefined || open)
-    return { mesh, defaultSecret: adopted ?? (await accountSecret().catch(expecting('FolderInvalid'))) }
+    return { mesh, defaultSecret: adopted ?? (await accountSecret(systemRandom).catch(expecting('FolderInvalid'))) }
   // In a new container, the directory's secret becomes the account's, so that applications there find this peer.
-  if (adopted !== undefined) await accountSecret(adopted).catch(expecting('FolderInvalid'))
-  const fresh = newSecret()
-  const secret = adopted ?? (await accountSecret(fresh)) ?? fresh
+  if (adopted !== undefined) await accountSecret(systemRandom, adopted).catch(expecting('FolderInvalid'))
+  const fresh = newSecret(systemRandom)
+  const secret = adopted ?? (await accountSecret(systemRandom, fresh)) ?? fresh
   return { mesh: secret, defaultSecret: secret }
 }
 

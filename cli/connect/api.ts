@@ -32,7 +32,7 @@ export async function openApi(
   return again || startGateway(options)
 }
 
-/** Returns only a whole token of the kind that a peer makes, because a damaged or shortened one may be easy to guess. */
+/** Returns only a whole token of the kind that a peer makes, because a damaged one may be easy to guess. */
 async function usableTokenIn(folder: string): Promise<string | undefined> {
   return /^[\da-f]{64}$/.exec((await tokenIn(folder)) ?? '')?.[0]
 }

@@ -83,8 +83,8 @@ export class Parameters {
   }
 
   /**
-   * Whether the user may use a routing key of a topic exchange. As in RabbitMQ, a user without a topic permission for the
-   * exchange may use every key, and a token without a scope for routing keys may use none.
+   * Whether the user may use a routing key of a topic exchange. As in RabbitMQ, a user without a topic permission for
+   * the exchange may use every key, and a token without a scope for routing keys may use none.
    */
   mayRoute(right: 'write' | 'read', routing: Routing, route: string): boolean {
     return this.#allows(right, routing, route) ?? routing[0].mayRoute === undefined

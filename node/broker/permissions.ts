@@ -33,8 +33,8 @@ export interface User {
 }
 
 /**
- * Returns a grant on one log, as Pulsar's admin API gives it. It is stored as an alternative of a pattern, but matches no
- * name, so it covers no queue. The id ends the grant with its log.
+ * Returns a grant on one log, as Pulsar's admin API gives it. It is stored as an alternative of a pattern, but matches
+ * no name, so it covers no queue. The id ends the grant with its log.
  */
 export function grantOn({ name, id }: { name: string; id: string }): string {
   return `^${name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$@${id}`

@@ -46,7 +46,7 @@ export interface AccessOptions extends TokenOptions {
   listen: string
   /** Tells a protocol's listeners apart. A client learns only the listeners with the same name on the other peers. */
   name?: string | undefined
-  /** For Kafka, Pulsar and the protocols over HTTP: the address at which clients reach this listener, as `HOST:PORT` or `HOST`. */
+  /** For Kafka, Pulsar and HTTP: the address at which clients reach this listener, as `HOST:PORT` or `HOST`. */
   advertise?: string | undefined
   /** If true, any client may connect with any login and has all permissions, also beyond loopback. */
   anonymous?: boolean | undefined

@@ -240,7 +240,7 @@ const shape = z.strictObject({
 
 /**
  * Validates the options and applies the defaults. Throws `InvalidOption` or `InvalidTopic`. Throws `MeshOpen` if the
- * peer would listen beyond loopback with neither a secret nor `open`. `fallback` is the secret if the options have none.
+ * peer would listen beyond loopback with neither a secret nor `open`. `fallback` is the default of `mesh`.
  */
 export function checkPeerOptions(options: PeerOptions = {}, fallback?: string): CheckedOptions {
   if (!isPlainObject(options))

@@ -214,7 +214,8 @@ test("the manual's shovel keeps the routing keys that a retry queue needs", asyn
   await channel.assertQueue('billing')
   await channel.bindQueue('billing', 'amq.topic', 'order.*')
   await channel.assertQueue('retry', { messageTtl: 10, deadLetterExchange: 'amq.topic' })
-  await (await peer.exchange('move.retry', { type: 'fanout' })).bind('retry')
+  await channel.assertExchange('move.retry', 'fanout')
+  await channel.bindQueue('retry', 'move.retry', '')
   // A shovel with only `dest-exchange` publishes each message with its own key.
   for (let count = 0; count < 10; count++) await publishing('move.retry', 'order.paid')(channel)
   await until(async () => (await channel.checkQueue('billing')).messageCount === 10)

@@ -2,11 +2,11 @@
  * The secret of an account, which its peers use if they are given no cluster secret. It is in a private file, so peers
  * of one account find each other, and other accounts of the machine stay out.
  */
-import { randomBytes } from 'node:crypto'
 import { link, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import { GrapevineError } from '../../base/errors.ts'
+import type { Random } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
 import { keyShape } from './keyring.ts'
 
@@ -21,22 +21,22 @@ export function accountFolder(): string | undefined {
   }
 }
 
-export function newSecret(): string {
-  return randomBytes(32).toString('base64url')
+export function newSecret(random: Random): string {
+  return Buffer.from(random.bytes(32)).toString('base64url')
 }
 
 /**
  * Resolves with the account's secret. If the account has none yet, `first` becomes its secret. Resolves with undefined
  * if the account cannot keep a private file. Rejects with `FolderInvalid` if the file is damaged.
  */
-export async function accountSecret(first?: string): Promise<string | undefined> {
+export async function accountSecret(random: Random, first?: string): Promise<string | undefined> {
   const folder = accountFolder()
   if (folder === undefined) return undefined
   // With its dot, the file does not stop this directory from being a data directory.
   const path = join(folder, '.account-secret')
   let secret = await readPrivate(path)
   if (secret === undefined && first !== undefined) {
-    await create(path, first).catch(expecting(isSystemError))
+    await create(path, `${path}.${newSecret(random)}`, first).catch(expecting(isSystemError))
     secret = await readPrivate(path)
   }
   if (secret === undefined || keyShape.safeParse(secret).success) return secret
@@ -54,8 +54,7 @@ async function readPrivate(path: string): Promise<string | undefined> {
 }
 
 /** A link never replaces a file, so peers that start together agree on one secret, and never read half of it. */
-async function create(path: string, secret: string): Promise<void> {
-  const draft = `${path}.${randomBytes(6).toString('hex')}`
+async function create(path: string, draft: string, secret: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   try {
     await writeFile(draft, `${secret}\n`, { flag: 'wx', mode: 0o600, flush: true })

@@ -90,7 +90,7 @@ export function refusalOf(headers: RequestHeaders, isOnLoopback: boolean): Refus
 /** One label, as the service of a container has, or a domain that exists only in private networks. */
 const privateName = /^[^.]+$|\.(localhost|local|localdomain|internal|lan|home\.arpa|svc|docker|podman|consul)$/
 
-/** For a port that needs no login and has no TLS. `own` are further hosts of the port, with or without a port number. */
+/** For a port without logins or TLS. `own` are further hosts of the port, with or without a port number. */
 export function hostRefusalOf(headers: RequestHeaders, own: readonly (string | undefined)[]): Refusal | undefined {
   const host = hostNameOf(headers.host)?.replace(/\.$/, '') ?? ''
   if (isIP(host) !== 0 || privateName.test(host)) return undefined

@@ -65,7 +65,7 @@ export async function claimFolder({ folder, disk, random, mesh, isDefault, mayCh
   }
 }
 
-/** Without the checksum in the second line, damage would look like another secret. The format allows a mark without it. */
+/** Without the checksum in the second line, damage would look like another secret. A stored mark can lack it. */
 function withSum(mark: string): string {
   return `${mark}${crc32(mark)}\n`
 }

@@ -94,7 +94,7 @@ function repaired(connection: MultiaddrConnection): MultiaddrConnection {
 function bounded(listener: ListenerInternals, connectionsMax: number): Listener {
   requireParts(library, listener, ['server', 'wsServer.options'])
   listener.wsServer.options.maxPayload = limits.webSocketMessageBytesMax
-  // Browsers send `Origin`, and peers do not. A web page could otherwise reach a peer on loopback, and join an open one.
+  // Browsers send `Origin`, and peers do not. A web page could otherwise reach a peer on loopback.
   listener.wsServer.options.verifyClient = ({ origin }: { origin?: string }) => origin === undefined
   listener.server.maxConnections = connectionsMax
   // The library does not track a socket before its first byte. A silent socket would stay open and block `close`.
