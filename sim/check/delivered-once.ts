@@ -183,7 +183,7 @@ export class DeliveredOnce implements Judge {
     return at < openedAt && this.#isCalm(at, openedAt, peer)
   }
 
-  /** Among three members with disks, the peer that has acknowledged may crash or lose its disk at any time afterwards. */
+  /** Among three members with disks, the peer that has acknowledged may crash or lose its disk at any later time. */
   #isCalm(from: number, to: number, acknowledger: string): boolean {
     const { plan, history } = this.#evidence
     const since = from - settleMs

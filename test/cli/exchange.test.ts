@@ -12,7 +12,7 @@ test(
     const exchange = (...words: string[]) => peer.run(['exchange', ...words])
     const missing = await exchange('bind', 'orders', 'eu')
     assert.equal([missing.code, missing.stderr.includes('there is no exchange orders')], [1, true])
-    await ok(exchange('declare', 'orders', '--type', 'topic'))
+    await ok(exchange('create', 'orders', '--type', 'topic'))
     await ok(exchange('bind', 'orders', 'eu', '--route', 'eu.*'))
     const sent = await ok(exchange('publish', 'orders', 'hello', '--route', 'eu.created', '--json'))
     assert.equal(JSON.parse(sent.stdout.toString()), { queues: [1] })
@@ -21,7 +21,7 @@ test(
     assert.equal(linesOf(received.stdout), ['hello'])
     assert.match((await ok(exchange('list'))).stdout.toString(), /orders +topic +eu +eu\.\*/)
     await ok(exchange('unbind', 'orders', 'eu', '--route', 'eu.*'))
-    await ok(exchange('rm', 'orders'))
+    await ok(exchange('delete', 'orders'))
     assert.equal(JSON.parse((await ok(exchange('list', '--json'))).stdout.toString()), [])
   },
   { deadlineMs: 240_000 },

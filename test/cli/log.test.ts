@@ -27,7 +27,7 @@ test(
         [2, 'joe'],
       ],
     )
-    assert.match((await ok(log('status', 'names'))).stdout.toString(), /COPIES +RECORDS\n0 .* 1 +3\n/)
+    assert.match((await ok(log('show', 'names'))).stdout.toString(), /IN-SYNC REPLICAS +RECORDS\n0 .* 1 +3\n/)
     const set = await ok(log('set', 'names', '--max-records', '100', '--compact', '--json'))
     assert.equal(JSON.parse(set.stdout.toString()), { retention: { maxRecords: 100 }, compact: true })
     assert.match(
@@ -36,7 +36,7 @@ test(
     )
     assert.is((await log('delete', 'names')).code, 2)
     await ok(log('delete', 'names', '--yes'))
-    assert.is((await ok(log('status', '--json'))).stdout.toString(), '[]\n')
+    assert.is((await ok(log('list', '--json'))).stdout.toString(), '[]\n')
   },
   { deadlineMs: 120_000 },
 )
@@ -51,7 +51,10 @@ test(
     const consume = (...words: string[]) => ok(log('consume', 'jobs', 'work', '--from', 'earliest', ...words))
     const shown = 'echo "$GRAPEVINE_TOPIC $GRAPEVINE_ID $GRAPEVINE_ATTEMPT $(cat)"'
     assert.equal(linesOf((await consume('--count', '2', '--exec', shown)).stdout), ['jobs 0/0 1 one', 'jobs 0/1 1 two'])
-    assert.match((await ok(log('status', 'jobs', '--group', 'work'))).stdout.toString(), /MISSED\n0 +- +2 +3 +1 +0\n/)
+    assert.match(
+      (await ok(peer.run(['group', 'show', 'jobs', 'work']))).stdout.toString(),
+      /MISSED\n0 +- +2 +3 +1 +0\n/,
+    )
     await ok(log('seek', 'jobs', 'work', '1', '--partition', '0'))
     const records = linesOf((await consume('--count', '2', '--json')).stdout).map((line) => JSON.parse(line))
     assert.equal(
@@ -68,7 +71,7 @@ test(
     assert.match((await ok(log('redrive', 'jobs', 'work'))).stderr, 'resent 1 dead letter')
     assert.equal(linesOf((await consume('--count', '1')).stdout), ['four'])
     await ok(log('delete', 'jobs', '--group', 'work'))
-    assert.match((await ok(log('status', 'jobs', '--group', 'work'))).stdout.toString(), /MISSED\n0 +- +- +4 +0 +0\n/)
+    assert.match((await peer.run(['group', 'show', 'jobs', 'work'])).stderr, 'there is no group work on jobs')
   },
   { deadlineMs: 120_000 },
 )

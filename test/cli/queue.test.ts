@@ -16,14 +16,14 @@ test(
     const peer = await here.up('only', alone)
     const queue = (...words: string[]) => peer.run(['queue', ...words])
     const stats = async () => {
-      const { stdout } = await ok(queue('stats', 'jobs', '--json'))
+      const { stdout } = await ok(queue('show', 'jobs', '--json'))
       const { ready, inFlight, delayed, dead } = JSON.parse(stdout.toString())
       return [ready, inFlight, delayed, dead]
     }
     const mistyped = await queue('purge', 'jbos')
     assert.equal([mistyped.code, mistyped.stderr.includes('there is no queue jbos')], [2, true])
     // Whoever comes first sets it up, and later commands take it as it is.
-    await ok(queue('stats', 'jobs', '--max-receives', '2', '--visibility', '5m'))
+    await ok(queue('create', 'jobs', '--max-receives', '2', '--visibility', '5m'))
     const sent = await ok(peer.run(['queue', 'send', 'jobs', '--json'], 'one\ntwo\n'))
     assert.equal(JSON.parse(sent.stdout.toString()), { sent: 2, confirmed: 2, copies: 0 })
     await ok(queue('send', 'jobs', 'urgent', '--priority', '9', '--header', 'a=b'))
@@ -84,8 +84,8 @@ test(
       ['steps', 2],
       ['steps', 3],
     ] as const) {
-      const changed = await ok(queue('stats', name, '--max-receives', String(most), '--json'))
-      assert.is(JSON.parse(changed.stdout.toString()).settings.maxReceives, most)
+      const changed = await ok(queue('set', name, '--max-receives', String(most), '--json'))
+      assert.is(JSON.parse(changed.stdout.toString()).maxReceives, most)
     }
 
     for (const asked of [['--keep-place'], ['--no-keep-place', '--max-length', '9'], ['--keep-place']]) {

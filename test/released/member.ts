@@ -1,32 +1,22 @@
 /**
- * A process that publishes, subscribes, and works for a group and a queue until SIGTERM: `node member.ts ENTRY OPTIONS`.
- * ENTRY is the file that exports `createPeer`. Prints a line of JSON for each step, at once.
+ * A process that publishes, subscribes, and works for a group and two queues until SIGTERM: `node member.ts ENTRY
+ * OPTIONS`. ENTRY is the file that exports `createPeer`. Prints a line of JSON for each step, at once.
  */
 import { writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import { type LogName, logNames, routeToJobs, useLog } from './member-logs.ts'
 
 export interface MemberOptions {
   name: string
   data: string
   listen: string
   join: string[]
-  /** Also uses ordered logs, and sends its jobs through an exchange. */
-  usesLogs: boolean
-  /** The log that this member creates. */
-  creates?: LogName | undefined
-  /** More options of `createPeer`. */
-  safety: { mesh?: string; neverAlone?: boolean; production?: boolean }
 }
 
-/**
- * `sent`: confirmed. `placed`: appended, with the offset. `heard`: read on this peer. `did` and `done`: begun and
- * acknowledged, for the group or the queue. `strict`: at the end, the metadata needed a majority.
- */
+/** `sent`: confirmed. `placed`: appended, with the offset. `heard`: read here. `did`, `done`: begun, acknowledged. */
 export interface MemberLine {
-  type: 'ready' | 'sent' | 'placed' | 'heard' | 'did' | 'done' | 'failed' | 'strict'
-  of: 'topic' | 'group' | 'queue' | LogName
+  type: 'ready' | 'sent' | 'placed' | 'heard' | 'did' | 'done' | 'failed'
+  of: 'topic' | 'group' | 'classic' | 'on-log' | 'log'
   value: string
 }
 
@@ -35,13 +25,27 @@ const say = (type: MemberLine['type'], of: MemberLine['of'] = 'topic', value = '
 }
 
 const [entry = '', text = ''] = process.argv.slice(2)
-const { name, usesLogs, creates, safety, ...options } = JSON.parse(text) as MemberOptions
-const door = pathToFileURL(entry).href
-const { createPeer } = (await import(door)) as typeof import('../../node/index.ts')
-const peer = await createPeer({ ...options, ...safety, listen: [options.listen], discover: false })
+const { name, listen, ...place } = JSON.parse(text) as MemberOptions
+const { createPeer } = (await import(pathToFileURL(entry).href)) as typeof import('../../node/index.ts')
+const peer = await createPeer({ ...place, mesh: 'upgrade', listen: [listen], discover: false, confirmTimeoutMs: 5_000 })
 const topic = peer.topic<string>('readings')
-const queue = peer.queue<string>('jobs')
+const log = peer.log<string>('ledger')
+const onLog = () => peer.queue<string>('payments', { engine: 'log' })
 let isQuiet = false
+let isStopping = false
+
+/** Tries again during an outage, as an application would. */
+async function persist<T>(of: MemberLine['of'], act: () => Promise<T>): Promise<T | undefined> {
+  while (!isStopping) {
+    try {
+      return await act()
+    } catch (error) {
+      say('failed', of, String(error))
+      await sleep(500)
+    }
+  }
+  return undefined
+}
 
 async function publish(of: MemberLine['of'], send: (value: string) => Promise<unknown>): Promise<void> {
   // The process number keeps the values of one run apart from those of the next.
@@ -53,21 +57,36 @@ async function publish(of: MemberLine['of'], send: (value: string) => Promise<un
       (error) => say('failed', of, `${value}: ${error}`),
     )
     // On a busy machine, a new peer would not catch up with publishers that send as fast as they can.
-    await sleep(Math.min(2_000, Math.max(20, 3 * (performance.now() - begun))))
+    await sleep(Math.min(2_000, Math.max(50, 3 * (performance.now() - begun))))
   }
+}
+
+async function route(value: string): Promise<unknown> {
+  return (await peer.exchange<string>('work')).publish(value, { route: 'job', mandatory: true })
+}
+
+async function append(value: string): Promise<void> {
+  say('placed', 'log', `${(await log.append(value)).offset} ${value}`)
 }
 
 async function hear(): Promise<void> {
   for await (const record of topic.subscribe({ name, from: 'earliest' })) {
     say('heard', 'topic', record.value)
-    await record.ack()
+    record.ack().catch((error) => say('failed', 'topic', `${record.value}: ${error}`))
   }
 }
 
-async function work(of: 'group' | 'queue', records: AsyncIterable<{ value: string; ack(): Promise<void> }>) {
+let nextOffset = 0
+async function read(): Promise<void> {
+  for await (const { offset, value } of log.read({ from: nextOffset })) {
+    say('heard', 'log', `${offset} ${value}`)
+    nextOffset = offset + 1
+  }
+}
+
+async function work(of: MemberLine['of'], records: AsyncIterable<{ value: string; ack(): Promise<void> }>) {
   for await (const record of records) {
     say('did', of, record.value)
-    await sleep(5)
     await record.ack().then(
       () => say('done', of, record.value),
       (error) => say('failed', of, `${record.value}: ${error}`),
@@ -78,28 +97,34 @@ async function work(of: 'group' | 'queue', records: AsyncIterable<{ value: strin
 process.once('SIGUSR2', () => {
   isQuiet = true
 })
+// The publishers are still at work when the peer drains.
 process.once('SIGTERM', async () => {
-  isQuiet = true
-  await Promise.all(publishing)
-  if (safety.production && (await peer.status()).strictMetadata) say('strict')
+  isQuiet = isStopping = true
   await peer.drain()
   await peer.close()
+  process.exit(0)
 })
 // Stops at its standard input's end: the test may be killed.
 process.stdin.resume().once('end', () => process.exit(1))
-const send = usesLogs ? await routeToJobs(peer) : (value: string) => queue.send(value)
-if (creates !== undefined) {
+say('ready')
+if (!(await peer.logs()).some((each) => each.name === 'ledger')) {
   // So that all three peers vote.
   while ((await peer.friends()).length < 2) await sleep(50)
-  await peer.log(creates).create()
+  await persist('log', async () => {
+    await peer.exchange('work', { type: 'direct' })
+    await peer.queue('jobs').bind('work', { route: 'job' })
+    await onLog().stats()
+    await log.create()
+  })
 }
-const publishing = [publish('topic', (value) => topic.publish(value)), publish('queue', send)]
-if (usesLogs) publishing.push(...logNames.map((log) => useLog(peer, log, { say, publish, isQuiet: () => isQuiet })))
-say('ready')
-const group = topic.group('workers', { from: 'earliest' })
 await Promise.all([
-  hear(),
-  work('group', group.consume({ concurrency: 4 })),
-  work('queue', queue.consume({ concurrency: 4 })),
+  publish('topic', (value) => topic.publish(value)),
+  publish('classic', route),
+  publish('on-log', async (value) => onLog().send(value)),
+  publish('log', append),
+  persist('topic', hear),
+  persist('log', read),
+  persist('group', () => work('group', topic.group('workers', { from: 'earliest' }).consume({ concurrency: 4 }))),
+  persist('classic', () => work('classic', peer.queue<string>('jobs').consume({ concurrency: 4 }))),
+  persist('on-log', () => work('on-log', onLog().consume({ concurrency: 4 }))),
 ])
-process.stdin.destroy()

@@ -179,11 +179,14 @@ test('G2: an acknowledged record must not come again on another peer that can kn
     return textsOf(new DeliveredOnce(made.evidence))
   }
   like(again(5_000)[0], /reading 1 .* again, acknowledged at a at 60000 ms/)
-  assert.equal(again(1_000), [])
-  assert.equal(
-    again(5_000, ({ history }) => history.note('a', 'killed')),
-    [],
-  )
+  like(again(1)[0], /reading 1 .* again, acknowledged at a at 60000 ms/)
+  const killed = (peer: string, peers: string[]) => (made: Made) => {
+    Object.assign(made.evidence, { plan: { ...made.evidence.plan, peers: peers.map((name) => ({ name })) } })
+    made.history.note(peer, 'killed')
+  }
+  like(again(1, killed('a', ['a', 'b', 'c']))[0], /reading 1 .* again, acknowledged at a at 60000 ms/)
+  assert.equal(again(5_000, killed('a', ['a', 'b'])), [])
+  assert.equal(again(5_000, killed('c', ['a', 'b', 'c'])), [])
   assert.equal(
     again(5_000, ({ history }) => history.fault({ kind: 'reset', at: 0, forMs: 0, a: ['a'], b: ['b'] })),
     [],

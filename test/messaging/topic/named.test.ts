@@ -47,8 +47,7 @@ for (const from of ['latest', 30] as const)
       const { a, b, here, there } = await openApart(world, from)
       await publish(b, 30, 32)
       const own = await take(there, 2)
-      await own[0]?.ack()
-      await world.heal()
+      // The acknowledgement needs a second disk, so it resolves only after the partition.
       await world.converged()
       assert.equal(await restOf(world, there), numbers(10, 30), 'it has what it had left out, and nothing twice')
       await here.close()
@@ -130,15 +129,10 @@ for (const [what, from, backlog] of backlogs)
       await again.close()
     }))
 
-test('a subscription whose name is given as a number continues on another peer', () =>
-  simulate({ peers: carriers }, async (world) => {
-    const [a, b] = world.peers
-    await publish(a, 0, 3)
-    const here = ordersOf(a).subscribe({ name: 7, from: 'earliest' })
-    for (const message of await take(here, 2)) await message.ack()
-    await here.close()
-    await world.converged()
-    assert.equal(await restOf(world, ordersOf(b).subscribe({ name: '7', from: 'earliest' })), [2])
+test('the name of a subscription must be a string', () =>
+  simulate({ peers: 1 }, async (world) => {
+    const opening = async () => take(ordersOf(world.peers[0]).subscribe({ name: 7 }), 1)
+    assert.is(await opening().catch(({ code }) => code), 'InvalidOption')
   }))
 
 test.run()

@@ -252,7 +252,7 @@ export async function withEveryProtocol(step: 'write' | 'read', checkout, peer, 
   const lines = []
   for (const [name, protocol] of Object.entries(protocols)) {
     const [door, serve] = protocol.server
-    const server = await (await load(checkout, door))[serve]({ peer, listen: '127.0.0.1:0' })
+    const server = await (await load(checkout, door))[serve]({ peer, listen: '127.0.0.1:0', anonymous: true })
     const ends = [() => server.close()]
     try {
       const connection = await protocol.connect(server, (end) => ends.unshift(end))

@@ -47,7 +47,9 @@ const steps = {
 export async function withEveryFeature(step: 'write' | 'read', checkout, peer, client = peer): Promise<string[]> {
   const lines = await withEveryProtocol(step, checkout, peer, client)
   await using ends = new AsyncDisposableStack()
-  const server = ends.use(await (await load(checkout, 'sqs')).serveSqs({ peer, listen: '127.0.0.1:0' }))
+  const server = ends.use(
+    await (await load(checkout, 'sqs')).serveSqs({ peer, listen: '127.0.0.1:0', anonymous: true }),
+  )
   const amazon = clientsAt((end) => ends.defer(end), server.endpoint)
   const found = await steps[step]({ api: await load(checkout, 'index'), peer, client, amazon })
   return [...lines, ...Object.entries(found).map(([name, value]) => `${name} ${JSON.stringify(value)}`)]

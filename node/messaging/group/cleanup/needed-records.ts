@@ -44,7 +44,7 @@ export class NeededRecords {
     this.#overviews = overviews
   }
 
-  /** Returns the offset of that record, or undefined if it is not known yet. Keeps the result fresh while it is used. */
+  /** Returns the offset of that record, or undefined while it is unknown. Keeps the result fresh while in use. */
   from(log: TopicLog): number | undefined {
     const controls = this.#knownControls().othersOf(log.topic)
     if (controls.length === 0) return log.endOffset
