@@ -48,6 +48,10 @@ for (const from of ['latest', 30] as const)
       await publish(b, 30, 32)
       const own = await take(there, 2)
       // The acknowledgement needs a second disk, so it resolves only after the partition.
+      const acknowledged = own[0]?.ack()
+      await world.sleep(1_000)
+      await world.heal()
+      await acknowledged
       await world.converged()
       assert.equal(await restOf(world, there), numbers(10, 30), 'it has what it had left out, and nothing twice')
       await here.close()

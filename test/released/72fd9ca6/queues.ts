@@ -1,5 +1,6 @@
 /** The states of queues, on both engines. */
 import * as assert from 'uvu/assert'
+import { until } from '../../helper/until.ts'
 import { dayMs, onSamePeer, receive, type Scene, settles, sorted, upTo, valuesIn } from './scene.ts'
 
 const next = async (queue) => (await queue.receive({ waitMs: 20_000 }))[0] ?? next(queue)
@@ -135,6 +136,14 @@ const scenes: Record<string, Scene> = {
     async read({ peer, open }) {
       await settles(() => open(peer).stats(), { ready: 2 })
       // The outcome of a send stays unknown while the log changes its leader.
+      const refusal = () =>
+        open(peer)
+          .send(3)
+          .then(
+            () => 'accepted',
+            ({ code }) => code !== 'ConfirmTimeout' && code,
+          )
+      assert.is(await until(refusal, 60_000), 'QueueTooLong')
       await settles(() => open(peer).configure(), { expiresMs: dayMs, backoffMs: 500 })
       assert.equal(sorted(valuesIn(await receive(open(peer), 2))), [1, 2])
     },
