@@ -175,9 +175,9 @@ test('a doctor names what cannot be prepared on any machine', () => {
   const fork = { type: 'fork' as const, topic, feed, publisher: status.id, seq: 3, time: 1 }
   assert.equal(causes({ status: { ...status, troubles: [fork] } }), ['fork'])
   const servers = [status.id, 'b', 'c'].map((id) => ({ id, state: 'running', isInMemory: false })) as never[]
-  assert.equal(causes({ status: { ...status, production: false }, members: servers }), ['not-production'])
-  assert.equal(causes({ status: { ...status, production: true }, members: servers }), [])
-  assert.equal(causes({ status: { ...status, production: false }, members: servers.slice(0, 2) }), [])
+  assert.equal(causes({ status, members: servers }), [])
+  assert.equal(causes({ status: { ...status, sharesDiskWith: 'b' as never }, members: servers }), ['one-disk'])
+  assert.equal(causes({ status: { ...status, waiting: 'Start b.' }, members: servers }), ['waiting'])
   const shared = { type: 'identity-shared' as const, time: 1 }
   assert.equal(causes({ status: { ...status, troubles: [shared] } }), ['identity-shared'])
   const copied = {

@@ -31,7 +31,7 @@ const link = (page: Page, name: string) => page.getByRole('link', { name, exact:
 const rowOf = (page: Page, table: string, text: string) =>
   page.getByRole('table', { name: table, exact: true }).getByRole('row').filter({ hasText: text })
 
-test('the overview names an absent peer and its missing replicas, and is healthy again after the removal', async (tools) => {
+test('the overview names an absent peer and its missing replicas, and only the shared disk after the removal', async (tools) => {
   const server = { production: true, mesh: 'overview' }
   const first = await peerOf(tools.use, { ...server, name: 'berlin', data: tools.dir() })
   const join = await addressesOf(first)
@@ -69,7 +69,8 @@ test('the overview names an absent peer and its missing replicas, and is healthy
   // After a minute, a message without a consumer would be a finding.
   await first.queue('jobs').purge()
   await link(page, 'overview').click()
-  await health.getByText('Healthy', { exact: true }).waitFor()
+  await health.getByText(/keep their copies on one disk/).waitFor()
+  await health.getByText(/Replicas are missing/).waitFor({ state: 'detached' })
   assert.equal(wrong, [])
 })
 

@@ -71,7 +71,7 @@ function replicaOf({ peer }, log: string) {
 
 for (const [role, peers] of [
   ['leader', 3],
-  ['standby', 2],
+  ['follower', 3],
 ] as const)
   test(
     `a failed assertion on a ${role} is reported once, and stops only that replica`,

@@ -99,7 +99,7 @@ export class CouncilKeeper {
   /** Whether there is no council yet, or a majority of its arbiters is permanently lost. */
   get isVacant(): boolean {
     const { arbiters, inMemory } = this.council
-    const able = arbiters.filter((peer) => !this.#options.members.isLost(peer, !inMemory.includes(peer)))
+    const able = arbiters.filter((peer) => !this.#options.members.isGone(peer, !inMemory.includes(peer)))
     return !isMajority(able.length, arbiters.length)
   }
 

@@ -43,7 +43,9 @@ export class Succession {
   /** Returns the members that elect. A guest that knows no member counts itself as the only member. */
   known(): KnownMember[] {
     const { me, members } = this.#options
-    const known = members.known().filter(({ hasDisk }) => hasDisk || !members.disks.exist)
+    const known = members
+      .known()
+      .filter(({ peer, hasDisk }) => (hasDisk ? !members.isGone(peer) : !members.disks.exist))
     return known.length > 0 ? known : [{ peer: me, hasDisk: false, isPresent: true }]
   }
 
@@ -59,7 +61,7 @@ export class Succession {
       const seated = new Set([...withDisk, ...others].map(({ peer }) => peer))
       if (seated.size > 2) return [...seated].slice(0, 3)
     }
-    const isLost = (peer: PeerId) => members.isLost(peer, !inMemory.includes(peer))
+    const isLost = (peer: PeerId) => members.isGone(peer, !inMemory.includes(peer))
     const chosen = chooseVoters({
       voters: arbiters,
       // If the last member to stop became the only arbiter, the others could not serve until it has returned.
@@ -138,7 +140,7 @@ export class Succession {
       council,
       known: this.known(),
       agreed,
-      isLost: (peer, hasDisk) => members.isLost(peer, hasDisk),
+      isLost: (peer, hasDisk) => members.isGone(peer, hasDisk),
       isExcused: (peer) => refused.has(peer) || members.isUnreachable(peer),
     })
   }

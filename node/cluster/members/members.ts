@@ -254,21 +254,25 @@ export class Members {
   }
 
   /**
-   * Whether the peer's votes and promises no longer count. That is the case if the peer was removed, or if its partner
-   * goes on alone. A peer without a disk is also lost once it is known to be down, or has been absent for too long.
+   * Whether the peer's state is permanently gone. That is the case if the peer was removed. A peer without a disk is
+   * also lost once it is known to be down, or has been absent for too long.
    */
   isLost(peer: PeerId, hasDisk: boolean): boolean {
     if (this.entries.removalOf(peer) === 'done') return true
-    if (hasDisk) return (this.aloneMember ?? peer) !== peer && this.entries.has(peer)
+    if (hasDisk) return false
     if (this.locks.stateOf(peer) === 'free') return true
     if (this.cardOf(peer) !== undefined) return false
     return this.#options.presence.hasLeft(peer) || this.absentMs(peer) > limits.memberAbsentMs
   }
 
-  /** Like `isLost`, for a peer whose storage only the registry tells. */
-  isGone(peer: PeerId): boolean {
-    const hasDisk = (this.entries.recordOf(peer) ?? this.entries.guestRecordOf(peer)) !== undefined
-    return this.isLost(peer, hasDisk || this.cardOf(peer)?.storage === 'disk')
+  /** Whether the peer's votes and copies no longer count, because it is lost or its partner goes on alone. */
+  isGone(peer: PeerId, hasDisk: boolean = this.#hasDisk(peer)): boolean {
+    return this.isLost(peer, hasDisk) || ((this.aloneMember ?? peer) !== peer && this.entries.has(peer))
+  }
+
+  #hasDisk(peer: PeerId): boolean {
+    const record = this.entries.recordOf(peer) ?? this.entries.guestRecordOf(peer)
+    return record !== undefined || this.cardOf(peer)?.storage === 'disk'
   }
 
   isUnreachable(peer: PeerId): boolean {

@@ -5,7 +5,7 @@
 import { z } from 'zod'
 import { Serial, within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import type { Clock, Random, StateDb, Timer } from '../../base/ports.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
 import { lockShape } from '../../network/presence/card.ts'
@@ -21,8 +21,7 @@ export interface PairOptions {
   readonly state: StateDb
   /** A monotonic clock. */
   readonly clock: Clock
-  /** Tells this run of the peer from all its other runs. */
-  readonly run: string
+  readonly random: Random
   isNeverAlone(): boolean
   isLinked(peer: PeerId): boolean
   /** Resolves with true once this peer has everything that the partner had at the call. */
@@ -56,6 +55,8 @@ export class Pair {
   #inSyncWith: PeerId | undefined
   /** The partner's latest run. */
   #met: (Greeting & { hasSurrendered?: true }) | undefined
+  /** Tells this run of the peer from all its other runs. */
+  #run: string | undefined
   #syncing: Promise<void> | undefined
   #taking: Promise<void> | undefined
   #looking: Timer | undefined
@@ -110,23 +111,25 @@ export class Pair {
 
   /** Gives the right to the partner, unless this peer holds it (rule 4). */
   async close(): Promise<void> {
-    const { calls, clock, run, isLinked } = this.#options
+    const { calls, clock, isLinked } = this.#options
     const { partner } = this
     this.#isStopping = true
     this.#looking?.cancel()
     await this.#writes.idle
     if (partner === undefined || this.#aloneWithout !== undefined || !isLinked(partner)) return
+    const { run } = this.#greeting()
     await within(clock, limits.closingHandOverMs, (signal) => calls.call(partner, surrenderCalls, run, signal))
   }
 
-  get #greeting(): Greeting {
-    const { members, presence, run } = this.#options
-    return { peer: members.me, run, lock: presence.self().lock, device: members.locks.device }
+  #greeting(): Greeting {
+    const { members, presence, random } = this.#options
+    this.#run ??= Buffer.from(random.bytes(16)).toString('hex')
+    return { peer: members.me, run: this.#run, lock: presence.self().lock, device: members.locks.device }
   }
 
   async #sync(partner: PeerId): Promise<void> {
     const { calls, clock, fetchAll } = this.#options
-    const meet = (signal: AbortSignal) => calls.call(partner, meetCalls, this.#greeting, signal)
+    const meet = (signal: AbortSignal) => calls.call(partner, meetCalls, this.#greeting(), signal)
     const its = await within(clock, limits.dialTimeoutMs, meet)
     if (!its) return
     this.#note(its)
@@ -140,7 +143,7 @@ export class Pair {
     if (its.peer !== this.partner) return null
     this.#note(its)
     await this.#endRight()
-    return this.#greeting
+    return this.#greeting()
   }
 
   #note(its: Greeting): void {

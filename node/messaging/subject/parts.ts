@@ -4,6 +4,7 @@ import type { Clock, Random } from '../../base/ports.ts'
 import type { Headers, PeerId, TopicName } from '../../base/types.ts'
 import type { Calls } from '../../cluster/members/calls.ts'
 import type { Members } from '../../cluster/members/members.ts'
+import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { View } from '../../cluster/registry/view.ts'
@@ -39,6 +40,7 @@ export interface SubjectParts extends RegistrySync {
   readonly presence: Presence
   readonly absences: Absences
   readonly members: Members
+  readonly secondDisk: SecondDisk
   readonly calls: Calls
   readonly race: NameRace
   /** The memory that an in-memory peer may use for records. Undefined for a peer with a disk. */

@@ -116,7 +116,7 @@ export class Sessions {
   /** Whether most members of the cluster are out of reach. */
   isCutOff(): boolean {
     const { members } = this.parts
-    const known = members.known()
+    const known = members.known().filter(({ peer }) => !members.isGone(peer))
     // The connections end some time before the presence cards expire.
     if (known.length > 2 && this.parts.sync.friends().length === 0) return true
     return 2 * known.filter(({ peer, isPresent }) => isPresent && !members.isUnreachable(peer)).length < known.length
@@ -181,9 +181,9 @@ export class Sessions {
 
   /** A saved session is on two disks. A claim must read two disks, or it could undo a change. */
   #hasAskedEnough(friends: readonly PeerId[]): boolean {
-    const { view, members, me } = this.parts
+    const { view, members, me, secondDisk } = this.parts
     if (!view.isStrict) return true
-    return [me, ...friends].filter((peer) => members.disks.has(peer)).length >= Math.min(2, members.expectedDisks)
+    return [me, ...friends].filter((peer) => members.disks.isEligible(peer)).length >= secondDisk.disksMin
   }
 
   /** Asks the current owner for the id. An owner that does not answer in time loses it. */

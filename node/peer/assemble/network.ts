@@ -1,6 +1,7 @@
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
+import type { JoinStatus } from '../../base/types.ts'
 import { version } from '../../base/version.ts'
 import { signingKeyOf } from '../../base/wire/key.ts'
 import { endpointKind } from '../../broker/endpoints.ts'
@@ -41,6 +42,7 @@ import { newestElsewhere } from '../../messaging/topic/newest-times.ts'
 import { requiredSchemaKind } from '../../messaging/topic/schema-gate.ts'
 import { encodeFriendFrame } from '../../network/friends/frame.ts'
 import { createFriends, type Friends } from '../../network/friends/friends.ts'
+import { withoutPeerId } from '../../network/host/address.ts'
 import { createHost } from '../../network/host/host.ts'
 import { RoundTrips, stretchedMs } from '../../network/host/round-trips.ts'
 import { advertiseRetention } from '../../network/presence/advertised-retention.ts'
@@ -267,7 +269,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     events,
     isAnswered: () => friends.isJoinAnswered,
     knowsFriends: () => friends.ids().every((peer) => presence.card(peer) !== undefined),
-    list: () => joinListOf(assembly, friends),
+    list: () => joinListOf(assembly, friends, presence),
     mayReachJoin: () => friends.mayReachJoin(),
   })
   const secondDisk: SecondDisk = new SecondDisk({ registry: entries, members, tell, whyJoining: () => joining.cause() })
@@ -277,7 +279,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     presence,
     state: store.state,
     clock: host.clock,
-    run: lock?.name ?? Buffer.from(random.bytes(16)).toString('hex'),
+    random,
     isNeverAlone: () => secondDisk.isOn,
     isLinked: (peer) => friends.linkTo(peer)?.open === true,
     fetchAll: async (partner) => {
@@ -337,12 +339,11 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   onClose(() => friends.leave())
   onClose(() => members.close())
   onClose(() => calls.close())
-  onClose(() => pair.close())
   onClose(() => claims.close())
   onClose(() => view.close())
   onClose(() => {
     if (claims.arbiters.includes(host.id)) presence.announceLeaving({ isForGood: false })
-    return claims.handOver(limits.closingHandOverMs)
+    return Promise.all([claims.handOver(limits.closingHandOverMs), pair.close()])
   })
   const watching = clock.every(limits.clockWatchMs, () => {
     // Keep the hybrid clock up to date. If the wall clock is set back, timestamps then hold at about the time of that
@@ -395,8 +396,12 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   }
 }
 
-function joinListOf({ options, discoveries }: Assembly, friends: Friends): JoinList {
-  const addresses = friends.joins()
+function joinListOf({ options, discoveries }: Assembly, friends: Friends, presence: Presence): JoinList {
+  // A listed peer may have dialled first, or be unable to accept connections.
+  const met = new Set([...presence.cards()].flatMap(({ addresses }) => addresses.map(withoutPeerId)))
+  const addresses = friends
+    .joins()
+    .map((join): JoinStatus => (met.has(join.address) ? { ...join, state: 'friend' } : join))
   const lists = discoveries.flatMap(({ list }) => list ?? [])
   return {
     others: [...addresses, ...discoveries.flatMap((discovery) => discovery.joins?.() ?? [])],

@@ -9,7 +9,7 @@ import type { BrokerPartition } from '../../../node/broker/logs.ts'
 import { connectPeer, startGateway } from '../../../node/index.ts'
 import { partitionOfKey } from '../../../node/messaging/log/access/key-hash.ts'
 import { LeaderCalls } from '../../../node/messaging/log/transport/leader-calls.ts'
-import { acquainted, codeOf, meshOf, peerOf } from '../../helper/mesh.ts'
+import { acquainted, addressesOf, codeOf, meshOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { blockOf, fetchAll, keyed, partitionOf, refusalOf, scopeOf } from './block-tools.ts'
@@ -93,7 +93,8 @@ test(
 test(
   'a peer reads a partition without getting a replica of it, and converts appended records',
   async ({ use }) => {
-    const peers = await meshOf(use, 2)
+    const peers = [await peerOf(use)]
+    peers.push(await peerOf(use, { role: 'guest', join: await addressesOf(peers[0]) }))
     const log = peers[0].log('orders', { replicas: 1, codec: 'text' })
     await log.create()
     await log.append('tea', { key: 'k', headers: { a: 'b' } })

@@ -71,10 +71,9 @@ test(
   () =>
     withMesh(3, async ({ world, hosts: [a, b] }) => {
       assert.is(await on(a, win), 'none')
-      cutOff(world, a)
+      a.peer.claims.release = async () => undefined
       await on(a, (peer) => peer.log('names').delete())
       a.crash('killed')
-      cutOff(world)
       await a.start()
       await world.until(async () => (await b.peer.logs()).length === 0, 30_000)
       assert.is(await on(b, win), 'none')

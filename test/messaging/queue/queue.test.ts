@@ -570,7 +570,7 @@ test('what is done goes from the disk, but not while a group or a subscription h
   }))
 
 test('what is done stays for a group whose member is away, also where its control topic does not tell its name', () =>
-  simulate({ peers: [{ retention: { maxBytes: 2 ** 23 } }, {}] }, async (world) => {
+  simulate({ peers: [{ retention: { maxBytes: 2 ** 23 } }, {}, {}] }, async (world) => {
     const [a, b] = world.peers
     assert.ok(a !== undefined && b !== undefined)
     const startAfterWork = async (name: string) => {
@@ -965,7 +965,7 @@ test(
 test(
   'what was borrowed of somebody who died is left to its borrower, and comes again a lease after that died as well',
   () =>
-    simulate({ peers: 3, seed: 5 }, async (world) => {
+    simulate({ peers: 5, seed: 5 }, async (world) => {
       const { a, b, c, open, records } = await borrowAll(world)
       await a.crash()
       const again: number[] = []

@@ -91,9 +91,10 @@ test('a late acknowledgement on one side of a partition does not hide that both 
     const record = await receiveOne([a, b], open)
     await world.partition([a], [b])
     const [other] = await open(b).receive({ waitMs: 60_000 })
-    await other?.ack()
-    await record.ack()
+    const acknowledging = Promise.all([other?.ack(), record.ack()])
+    await world.sleep(1_000)
     await world.heal()
+    await acknowledging
     await world.until(() => twice.length > 0)
     assert.equal(twice, [record.id])
   }))

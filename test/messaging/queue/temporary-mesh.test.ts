@@ -275,17 +275,14 @@ test('a quick restart gives back the messages of its consumers, and ends the con
     assert.ok(onA.isQueueGone)
   }))
 
-test('peers that were cut off from each other may take one name, and the later queue keeps it', () =>
+test('a peer that is cut off cannot take a name from the majority', () =>
   simulate({ peers: 3, seed: 5 }, async (world) => {
     const [a, b, c] = world.peers
     await world.partition([a], [b, c])
-    const early = await declare(a, 'replies')
-    await world.sleep(1_000)
+    assert.is((await refusal(declare(a, 'replies'))).code, 'NoMajority')
     const texts = textsOf(await declare(b, 'replies'))
     await world.heal()
     await world.sleep(30_000)
-    early.delete()
-    await world.sleep(1_000)
     await send(c, 'replies', 'found')
     await world.sleep(1_000)
     assert.equal(texts, ['found'])

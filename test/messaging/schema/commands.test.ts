@@ -77,7 +77,7 @@ test(
 )
 
 test(
-  'schemas survive a crash of all peers, and `log recover` makes them changeable after the loss of two peers',
+  'schemas survive a crash of all peers, and a forced removal makes them changeable after the loss of two peers',
   async (tools) => {
     const { peers, restart } = await clusterOf(tools)
     const metadata = { properties: { owner: 'shop' } }
@@ -104,7 +104,7 @@ test(
     const schemas = survivor.client.schemas()
     assert.equal(await schemas.register('orders-value', avro()), added)
     await survivor.client.topic('orders').publish({ id: 1 }, { confirm: 0 })
-    assert.match(await printed(survivor, 'log recover --yes --json'), '$schemas.log')
+    for (const { id } of (await survivor.client.peers()).slice(1)) await printed(survivor, `peer delete ${id} --force`)
     const { version, id } = await schemas.register('orders-value', avro({ name: 'n', type: 'int', default: 0 }))
     assert.ok(version === 2 && id > 1_000_000, 'the ids that the lost peers may have given out are skipped')
     assert.is((await schemas.register('other-value', avro({ name: 'm', type: 'int' }))).id, id + 1)

@@ -26,7 +26,9 @@ async function damagedPeerOf({ use, dir }, prefix: string, text: string) {
     if (value !== 'held') await message.ack()
   }
   await subscription.close()
-  await Promise.all([healthy.close(), first.close()])
+  // The peer that stops last may go on alone.
+  await healthy.close()
+  await first.close()
   const topics = join(bad, 'topics')
   const folder = join(
     topics,

@@ -104,7 +104,8 @@ export class Recovery {
 
   #recovererOf(topic: TopicName): PeerId {
     const { me, members, presence } = this.#options
-    const able = members.known().filter(({ peer, isPresent }) => isPresent && !members.departureOf(peer))
+    const present = members.known().filter(({ peer, isPresent }) => isPresent && !members.isGone(peer))
+    const able = present.filter(({ peer }) => !members.departureOf(peer))
     const withDisk = able.filter(({ hasDisk }) => hasDisk)
     const peers = (withDisk.length > 0 ? withDisk : able).map(({ peer }) => peer)
     return presence.ranked(topic, peers)[0] ?? me
