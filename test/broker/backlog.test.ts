@@ -44,10 +44,10 @@ story('the acknowledgement of a borrowed message waits for the disk, even if no 
   await a.withQueue('jobs', async (queue) => (await queue.take()).ack())
   const borrowed = await b.withQueue('jobs', (queue) => queue.take())
   // A simulated sync takes at least half of `syncMs`.
-  for (const { disk } of mesh.hosts) disk.slow({ operationMs: 0.05, syncMs: 16_000 })
+  for (const { disk } of mesh.hosts) disk.slow({ operationMs: 0.05, syncMs: 8_000 })
   const began = Date.now()
   await b.call(() => borrowed.ack())
-  assert.ok(Date.now() - began >= 8_000, `after ${Date.now() - began} ms`)
+  assert.ok(Date.now() - began >= 4_000, `after ${Date.now() - began} ms`)
 })
 
 test.run()

@@ -103,12 +103,16 @@ export class Retention {
 
   /** Returns the offset from which a topic's records stay, whatever its limits are. */
   keepFrom(log: TopicLog): number {
-    const { unsent, neverDrop, settings } = this.#options
+    const { unsent, settings } = this.#options
     const unsentFrom = unsent.keepFrom(log)
-    if (!neverDrop || isOwn(log.topic)) return unsentFrom
+    if (!this.#sparesReaders(log)) return unsentFrom
     // The topic's own retention is a rule of the user, and does not wait for readers.
     const expiredTo = log.removable(stricter({}, settings(log.topic)), this.#ageNow)
     return Math.min(unsentFrom, Math.max(expiredTo, this.#neededFrom(log, 'durable') ?? 0))
+  }
+
+  #sparesReaders({ topic }: TopicLog): boolean {
+    return this.#options.neverDrop && !isOwn(topic)
   }
 
   #neededFrom(log: TopicLog, among: 'durable' | 'all'): number | undefined {
@@ -182,7 +186,7 @@ export class Retention {
   async #applyTo(log: TopicLog): Promise<void> {
     const rule = this.#ruleOf(log)
     // Asking for the readers' progress has a cost, so it waits until something could be removed.
-    const isDue = log.removable(rule, this.#ageNow) > log.startOffset
+    const isDue = !this.#sparesReaders(log) || log.removable(rule, this.#ageNow) > log.startOffset
     await this.#retain(log, { ...rule, keepFrom: isDue ? this.keepFrom(log) : log.startOffset })
   }
 

@@ -233,7 +233,7 @@ test('who is alone does nothing twice and goes on at once when its process stood
   }))
 
 test('who stood still while another came and took over hands out nothing that the other has', () =>
-  simulate({ peers: 2 }, async (world) => {
+  simulate({ peers: 3 }, async (world) => {
     const [a, b] = world.peers
     const shift = new Shift(world)
     const handle: Handle = async (record) => {

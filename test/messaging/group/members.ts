@@ -48,6 +48,7 @@ export async function place() {
       me: peerIdOf(key.publicKey),
       topics: {
         append,
+        confirmAcks: async () => {},
         latest: () => async () => {},
         meet: async () => {},
         strangers: () => [],

@@ -116,6 +116,8 @@ test(
       await world.sleep(20_000)
       await second.crash()
       assert.is((await jobsOf(third).stats()).records, delayed.length)
+      // The acknowledgements need a second disk.
+      await world.addPeer({ carry: ['jobs'] })
       const late = work(third)
       await world.until(() => late.length >= delayed.length, { withinMs: 400_000 })
       await untilAtMost(world, [third], 2)

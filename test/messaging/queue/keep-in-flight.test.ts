@@ -65,7 +65,8 @@ test('the time of a record that waited for its consumer begins when that takes i
     for (let value: number | undefined; value !== second?.value; )
       for (const record of await open(b).receive({ waitMs: 70_000 })) {
         value = record.value
-        await record.ack()
+        // With `a` gone, no second disk confirms this.
+        record.ack().catch(() => undefined)
       }
     assert.ok(world.now - taken >= 59_000, `it came again after ${world.now - taken} ms`)
   }))

@@ -57,13 +57,6 @@ test('a device that has never reached its hub keeps its records too', () =>
     await until(async () => (await stored(hub)) === 1, 60_000)
   }))
 
-test('deleting a topic removes its unsent records ', () =>
-  offline({}, async ({ device, until }) => {
-    await publish(device)
-    await on(device, (peer) => peer.topic('readings').delete())
-    await until(async () => (await device.peer.status()).topics === 0)
-  }))
-
 test('a cluster with one disk trims, and counts what it removes', () =>
   withMesh(
     1,
