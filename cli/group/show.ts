@@ -37,11 +37,11 @@ async function logGroups(peer: Peer, only: string | undefined): Promise<ListedLo
   return (await Promise.all(logs.map(groupsOf))).flat()
 }
 
-export function groupTable(firstHeading: string, rows: string[][]): string {
+function groupTable(firstHeading: string, rows: string[][]): string {
   return table([firstHeading, 'GROUP', 'TYPE', 'MEMBERS', 'SLOTS HELD', 'LAG', 'SETTINGS'], rows)
 }
 
-export function topicGroupRow({ topic, name, settings, members, slots, lag }: GroupSummary): string[] {
+function topicGroupRow({ topic, name, settings, members, slots, lag }: GroupSummary): string[] {
   const { type, leaseMs, maxReceives, deadLetter, quorum } = settings
   const held = members.reduce((sum, member) => sum + member.slots, 0)
   const words = [`lease ${leaseMs} ms`, `${maxReceives} receives`, `dead letters to ${deadLetter}`]

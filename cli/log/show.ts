@@ -42,7 +42,7 @@ export async function show(name: string, options: PlaceOptions & { group?: strin
 }
 
 /** `absent` is the word that marks a voter that cannot be reached. */
-export function partitionRows({ state }: LogStatus, nameOf: (id: string) => string, absent: string): string[][] {
+function partitionRows({ state }: LogStatus, nameOf: (id: string) => string, absent: string): string[][] {
   return state.map(({ partition, leader, voters, copies, end }) => [
     String(partition),
     leader === undefined ? '-' : nameOf(leader),

@@ -71,7 +71,7 @@ export function deleteExisting(name: string, options: DeleteOptions): Promise<vo
   return withExistingQueue(name, options, (queue, _, stop) => confirmAndDelete(queue, options, stop))
 }
 
-export async function confirmAndDelete(queue: ByteQueue, options: DeleteOptions, stop: AbortSignal): Promise<void> {
+async function confirmAndDelete(queue: ByteQueue, options: DeleteOptions, stop: AbortSignal): Promise<void> {
   const { name } = queue
   const { records, inFlight } = await queue.stats()
   const reasons = records === 0 ? [] : [`queue ${name} has ${countOf(records, 'message')}, ${inFlight} in flight`]

@@ -33,7 +33,7 @@ async function inventoryOf(peer: Peer, namespace: string | undefined): Promise<M
   return new Map(queues.map((queue) => [namespace === undefined ? queue.storedName : queue.name, queue]))
 }
 
-export function queueTable(queues: readonly Omit<QueueSummary, 'members'>[]): string {
+function queueTable(queues: readonly Omit<QueueSummary, 'members'>[]): string {
   const rows = queues.map(({ name, ready = '-', inFlight, delayed, dead = '-', settings }) =>
     [name, ready, inFlight, delayed, dead, orderOf(settings), `${settings.visibilityMs / 1_000} s`].map(String),
   )

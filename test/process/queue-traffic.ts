@@ -9,13 +9,13 @@ import { SQS } from '@aws-sdk/client-sqs'
 import { connect } from 'amqplib'
 import { certificates } from '../gateway/certificates.ts'
 
-export const [quorum, fifo] = ['orders', 'steps.fifo']
+const [quorum, fifo] = ['orders', 'steps.fifo']
 const everyMs = 200
 /** The certificate of the tests does not name the hosts. */
 const tls = { ca: readFileSync(certificates.old.cert), checkServerIdentity: () => undefined }
 
 /** `state` can change: `{ isSending, isReceiving, isOver }`. An id is `QUEUE/SENDER/NUMBER`. */
-export function startTraffic(places, state, onEvent): Promise<unknown> {
+function startTraffic(places, state, onEvent): Promise<unknown> {
   const repeat = async (flag, step) => {
     while (!state.isOver) {
       if (state[flag]) await step().catch((error) => onEvent({ type: 'failed', text: error.message }))

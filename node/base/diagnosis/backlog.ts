@@ -123,7 +123,7 @@ function deadLetterFindings(queue: InventoryQueue): Finding[] {
   return deadLetters === 0 ? [] : [deadLetterFinding(storedName, deadLetterQueue ?? '', deadLetters)]
 }
 
-export function deadLetterFinding(queue: string, deadLetterQueue: string, count: number): Finding {
+function deadLetterFinding(queue: string, deadLetterQueue: string, count: number): Finding {
   return risk(
     'dead-letters',
     `Queue ${queue} has ${many(count, 'dead letter')}.`,
@@ -137,7 +137,7 @@ function unattendedGroup({ kind, name, storedSource, backlog, consumers }: Inven
     : []
 }
 
-export function unattendedFinding(group: string, topic: string, lag: number): Finding {
+function unattendedFinding(group: string, topic: string, lag: number): Finding {
   return wrong(
     'nobody-works',
     `Group ${group} on topic ${topic} has no consumer, and ${lag} ${lag === 1 ? 'record is' : 'records are'} waiting.`,

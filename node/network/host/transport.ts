@@ -38,7 +38,7 @@ const reasons = {
 }
 
 /** Ends the name of each encrypter, so peers of different versions agree on none, and exchange nothing else. */
-export const versionSuffix = `/v${protocolVersion}`
+const versionSuffix = `/v${protocolVersion}`
 
 /** A handshake that this peer began, and that the other side refused. */
 export interface FailedHandshake {
