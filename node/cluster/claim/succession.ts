@@ -31,6 +31,8 @@ export class Succession {
   #round = 0
   /** The peers that failed to store the table of names in the last attempt. The next attempt skips them. */
   #unfit: readonly PeerId[] = []
+  /** The electors of the first council that were silent for a whole attempt. The next attempt does not wait for them. */
+  #silent: readonly string[] = []
   /** The peers that did not respond in the last attempt. */
   missing: readonly string[] = []
   /** The ballot of this peer's last attempt. */
@@ -52,7 +54,7 @@ export class Succession {
   /** Returns the arbiters that the council should have. */
   desiredArbiters({ epoch, arbiters, inMemory }: Council, unfit: readonly PeerId[] = []): readonly PeerId[] {
     const { members } = this.#options
-    const isFit = (peer: PeerId) => !unfit.includes(peer) && !members.isUnreachable(peer)
+    const isFit = (peer: PeerId) => !unfit.includes(peer) && !this.#isOutOfReach(peer, epoch)
     const staying = this.known().filter(({ peer, isPresent }) => isPresent && isFit(peer) && !members.departureOf(peer))
     const withDisk = staying.filter(({ hasDisk }) => hasDisk)
     if (epoch === 0 && withDisk.length === 2) {
@@ -101,7 +103,10 @@ export class Succession {
     const ballot = { round: ++this.#round, by: newId() }
     this.ballot = ballot
     const sealed = await this.#vote(council, signal, (peer, over) => this.#seal(peer, council, ballot, over))
-    if (sealed === undefined) return
+    if (sealed === undefined) {
+      this.#silent = signal.aborted ? this.missing : []
+      return
+    }
     // If a peer has already accepted a successor, that successor may have been elected, so propose it again (rule 6).
     const accepted = [...sealed.agreed.values()].reduce<Verdict['succession']>(
       (best, { succession }) => (succession && isHigher(succession.ballot, best?.ballot) ? succession : best),
@@ -141,8 +146,12 @@ export class Succession {
       known: this.known(),
       agreed,
       isLost: (peer, hasDisk) => members.isGone(peer, hasDisk),
-      isExcused: (peer) => refused.has(peer) || members.isUnreachable(peer),
+      isExcused: (peer) => refused.has(peer) || this.#isOutOfReach(peer, council.epoch),
     })
+  }
+
+  #isOutOfReach(peer: PeerId, epoch: number): boolean {
+    return this.#options.members.isUnreachable(peer) || (epoch === 0 && this.#silent.includes(peer))
   }
 
   /** Runs one phase of the election. Returns the responses, or undefined if no quorum granted the request. */
@@ -203,7 +212,7 @@ export class Succession {
     const id = newId()
     const origin = council.origin || id
     const isAway = (peer: PeerId) =>
-      peer !== me && (!isThere(peer) || (council.epoch === 0 && members.isUnreachable(peer)))
+      peer !== me && (!isThere(peer) || (council.epoch === 0 && this.#isOutOfReach(peer, 0)))
     const away = arbiters.filter(isAway)
     const next = { epoch: council.epoch + 1, id, origin, arbiters, inMemory: arbiters.filter(isInMemory), away }
     const rows = newestRows(sealed)

@@ -52,6 +52,8 @@ export interface BarrierOptions {
   /** Returns the members that must answer too, if the arbiters may be fewer than a confirmation needs (rule 5). */
   witnesses(): Witnesses | undefined
   isHopeless(): boolean
+  /** Returns the reason why this peer cannot join its cluster, which fails all waits. */
+  refusal(): Error | undefined
   /** Says what to do about the silent peers. */
   advice(silent: readonly PeerId[]): string
   /** Connects to the peer if necessary, and keeps the connection. */
@@ -277,6 +279,7 @@ export class Barrier {
 
   #tick(): void {
     const { exchange, arbiters, linkTo, me, isStrict, isHopeless, witnesses } = this.#options
+    const refusal = this.#options.refusal()
     const late = new Set<PeerId>()
     for (const [key, wait] of this.#waits) {
       if (wait.peer === undefined && !isStrict()) {
@@ -286,9 +289,9 @@ export class Barrier {
       }
       // A wait that has only just begun needs no second round.
       if (++wait.ticks === 1) continue
-      if (wait.ticks * limits.barrierRetryMs > limits.barrierTimeoutMs || isHopeless()) {
+      if (wait.ticks * limits.barrierRetryMs > limits.barrierTimeoutMs || isHopeless() || refusal !== undefined) {
         this.#waits.delete(key)
-        wait.reject(this.#noMajority(wait))
+        wait.reject(refusal ?? this.#noMajority(wait))
       }
       this.ticket(wait.purpose, true)
       const asked = [...arbiters().council.arbiters, ...(witnesses()?.peers ?? [])]

@@ -67,6 +67,7 @@ function routesOf(level: Level, name: PolicyName, path: string, method: string):
   const change = async (call: Call, given: unknown) => {
     const target = await targetOf(call, level)
     const value = checkPolicy(name, given, 501)
+    await call.broker.view.current()
     if (store !== undefined) await target.store(store.set(target.settings(), value, level, call.options))
   }
   const get = async (call: Call) => {

@@ -153,7 +153,7 @@ export class HeldSends {
 
 function stillHeld(confirm: Confirming['confirm'], timeoutMs: number, isFetching: boolean): GrapevineError {
   const message = isFetching
-    ? `this peer is still joining its cluster after ${timeoutMs} ms. It stores and sends the message when it has joined`
+    ? `this peer is still joining its cluster after ${timeoutMs} ms. It may still send the message`
     : `this peer has not reached a majority of its cluster after ${timeoutMs} ms. It may still send the message`
   const wanted = confirm === 'auto' ? 1 : confirm
   return new GrapevineError('ConfirmTimeout', message, { wanted, copies: 0, timeoutMs, feed: '', seq: 0 })

@@ -217,6 +217,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     },
     isStrict: () => secondDisk.needsOthers,
     isHopeless: () => secondDisk.isHopeless,
+    refusal: () => joining.refusal,
     witnesses: () => secondDisk.witnessesFor(claims.arbiters),
     advice: (silent) => secondDisk.advice(silent),
     freshMs: () => stretchedMs(limits.viewFreshMs, limits.viewFreshTrips, roundTrips.longestMs(claims.arbiters)),

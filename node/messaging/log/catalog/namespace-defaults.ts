@@ -40,10 +40,8 @@ export class NamespaceDefaults {
     return getOrAdd(this.#parsed, entry, () => parseValue(storedSettings, entry.value) ?? none)
   }
 
-  /** Replaces the settings, or removes them if `settings` is undefined. */
+  /** Replaces the settings, or removes them if `settings` is undefined. Await `view.current()` before reading them. */
   async set(namespace: string, settings: StoredSettings | undefined): Promise<void> {
-    const waiting = this.#view.current()
-    if (waiting !== undefined) await waiting
     if (settings === undefined && this.of(namespace) === none) return
     const value = settings === undefined ? '' : JSON.stringify(settings)
     await this.#view.write(
