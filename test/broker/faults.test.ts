@@ -48,26 +48,6 @@ story('a peer that is cut off deletes no queue by a rule', 3, async ({ hosts, wo
 })
 
 story(
-  'of two temporary queues that got one name in a partition, one takes over all messages',
-  3,
-  async ({ hosts, world, until }) => {
-    const [a, b, c] = hosts.map((host) => clientOf(host))
-    cutOff(world, hosts[0])
-    await world.sleep(30_000)
-    for (const [client, text] of [
-      [a, 'left'],
-      [b, 'right'],
-    ]) {
-      await client.declare('split', 'temporary')
-      await client.send('split', [text])
-    }
-    world.network.setCut(() => false)
-    await until(async () => (await c.counts('split')).ready === 2, 90_000)
-    assert.equal((await a.takeAll('split')).map(textOf).sort(), ['left', 'right'])
-  },
-)
-
-story(
   'of two exclusive consumers from a partition, one is cancelled when the peers meet',
   3,
   async ({ hosts, world, until }) => {

@@ -89,7 +89,7 @@ test('a folder that cannot be used is refused with the reason', async ({ dir, us
 /** A folder with a record, as a peer with these options leaves it. */
 async function used(data: string, options: PeerOptions = {}): Promise<string> {
   const peer = await start(data, options)
-  await peer.topic('orders').publish(1)
+  await peer.topic('orders').publish(1, { confirm: 0 })
   await peer.close()
   return data
 }

@@ -36,7 +36,8 @@ for (const [ending, end] of Object.entries(endings))
             const call = () => host.within(() => callAll(objects, isWanted))
             const early = afterMs < 0 ? call() : undefined
             if (early) await world.sleep(-afterMs)
-            const ended = host.within(() => end(objects))
+            // A deletion needs the other members, so a call of `close()` can end it.
+            const ended = host.within(() => end(objects)).catch((error) => assert.is(error.code, 'PeerClosed'))
             if (afterMs > 0) await world.sleep(afterMs)
             const open = early ?? call()
             await ended

@@ -35,11 +35,6 @@ test(
     await restoreBackup({ file, data: restored })
     const back = await peerOf(use, { data: restored })
     await back.removePeer(holder.id, { force: true })
-    const { log } = await back
-      .queue('jobs')
-      .stats()
-      .catch((error) => error.data)
-    await Promise.all([back.log('orders').recover(), back.log(log).recover()])
     assert.is((await back.log('orders').append('second', { partition: 1 })).offset, 1)
     assert.equal(await valuesOf(back.topic('news').subscribe({ from: 'earliest' }), 1), ['today'])
     assert.is((await back.queue('jobs').receive({ waitMs: 20_000 }))[0]?.value, 'job')

@@ -38,52 +38,58 @@ test(
   { deadlineMs: 60_000 },
 )
 
-test('a peer whose cluster is down warns before it confirms, until it has joined', () =>
+test('a peer whose cluster is down says so, and confirms nothing until it has joined', () =>
   withMesh(1, async ({ hosts: [server], add, until }) => {
     await server.stop()
     const app = await add({ ephemeral: true, join: [server] })
-    assert.is((await on(app, (peer) => peer.topic('news').publish(1))).copies, 0)
+    const publish = (host, topic) => on(host, (peer) => peer.topic(topic).publish(1))
+    assert.match((await refusal(publish(app, 'news'))).message, 'still joining')
     assert.match((await troublesOf(app.peer))[0].reason, server.address)
     const second = await add({ ephemeral: true, join: [app] })
-    await on(second, (peer) => peer.topic('other').publish(1))
-    assert.match((await troublesOf(second.peer))[0].reason, 'have not met the cluster either')
+    assert.match((await refusal(publish(second, 'other'))).message, 'still joining')
     await server.start()
-    await until(async () => (await server.peer.topics())[0]?.records === 1)
-    assert.equal(await troublesOf(app.peer), [])
+    await until(async () => (await troublesOf(app.peer)).length === 0)
+    assert.is((await publish(second, 'other')).copies, 1)
   }))
 
-for (const options of [{ ephemeral: true }, { role: 'guest' }])
-  test(`with neverAlone, a peer with ${JSON.stringify(options)} confirms nothing before it has joined`, () =>
-    withMesh(1, async ({ hosts: [server], add }) => {
-      await server.stop()
-      const app = await add({ ...options, neverAlone: true, join: [server] })
-      assert.match((await refusal(on(app, (peer) => peer.topic('news').publish(1)))).message, 'still joining')
-    }))
+test('a guest confirms nothing before it has joined', () =>
+  withMesh(1, async ({ hosts: [server], add }) => {
+    await server.stop()
+    const app = await add({ role: 'guest', join: [server] })
+    assert.match((await refusal(on(app, (peer) => peer.topic('news').publish(1)))).message, 'still joining')
+  }))
 
 test("applications do not take their cluster for diskless while a server's card is on its way", () => {
-  const cards = [{ isJoining: true }, { isJoining: true }]
-  const views = cards.map(() => ({ exist: false, isAnswered: false, knowsFriends: true }))
+  const cards = [0, 1].map(() => ({ role: 'peer', storage: 'memory', joining: 'seeking' }))
+  const views = cards.map(() => ({ isAnswered: false, knowsFriends: true, servers: [] }))
   const apps = views.map((view, at) => {
-    const announceJoined = () => delete cards[at].isJoining
+    const setJoining = (joining) => Object.assign(cards[at], { joining })
+    const disks = { exist: false, has: () => false }
+    view.disks = disks
+    const members = { disks, entries: { isFounded: () => false }, cards: () => cards, onAdmitted: setJoining }
     return new Joining({
       clock: { now: () => 0 },
-      disks: view,
-      presence: { size: 1, self: () => cards[at], cards: () => [cards[1 - at]], announceJoined },
+      members,
+      presence: { size: 1, self: () => cards[at], cards: () => [cards[1 - at], ...view.servers], setJoining },
       isAnswered: () => view.isAnswered,
       knowsFriends: () => view.knowsFriends,
-      joins: () => [{ state: 'trying' }],
+      list: () => ({ others: [{ state: 'trying' }], hasSelf: false, resolved: 0 }),
     })
   })
+  for (const app of apps) app.start()
   const statesAfter = (at, change) => {
     Object.assign(views[at], change)
     for (const app of apps) app.update()
     return apps.map(({ state }) => state)
   }
+  const servers = [{ role: 'peer', storage: 'disk' }]
   // The second application has reached the first, which then reaches a server.
   assert.equal(statesAfter(1, { isAnswered: true }), ['trying', 'trying'])
   assert.equal(statesAfter(0, { isAnswered: true, knowsFriends: false }), ['trying', 'trying'])
-  assert.equal(statesAfter(0, { exist: true, knowsFriends: true }), ['joined', 'trying'])
-  assert.equal(statesAfter(1, { exist: true }), ['joined', 'joined'])
+  // An application that has met a disk announces that together with its admission.
+  for (const { disks } of views) disks.exist = true
+  assert.equal(statesAfter(0, { servers }), ['joined', 'trying'])
+  assert.equal(statesAfter(1, { servers }), ['joined', 'joined'])
 })
 
 test.run()

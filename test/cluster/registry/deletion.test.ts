@@ -119,7 +119,7 @@ test('a deleted subscription begins anew under its name, on any peer', () =>
   }))
 
 test('a reader whose name was deleted can take it again at once', () =>
-  simulate({ peers: 2, seed: 7 }, async (world) => {
+  simulate({ peers: 3, seed: 7 }, async (world) => {
     const [a, b] = world.peers
     const mail = () => b.topic<number>('orders').subscribe({ name: 'mail', from: 'earliest' })
     const take = async () => {
@@ -128,7 +128,7 @@ test('a reader whose name was deleted can take it again at once', () =>
     }
     await a.publish('orders', 1)
     // Cut off from the carrier, it is still finding its start.
-    await world.partition([b])
+    await world.partition([a])
     const opening = refusal(take())
     await world.sleep(100)
     await b.topic('orders').deleteSubscription('mail')
@@ -139,7 +139,7 @@ test('a reader whose name was deleted can take it again at once', () =>
   }))
 
 test('a subscription that went on without knowing of its deletion ends when it hears of that', () =>
-  simulate({ peers: 2, seed: 9 }, async (world) => {
+  simulate({ peers: 3, seed: 9 }, async (world) => {
     const [a, b] = world.peers
     const take = async () => {
       for await (const record of b.topic<number>('orders').subscribe({ name: 'mail', from: 'earliest' })) {
@@ -211,7 +211,7 @@ test('a peer removes a deleted topic once its disk has room again', () =>
   }))
 
 test('acknowledgements that a full disk could not forget do not count after a deletion', () =>
-  simulate({ peers: 2, seed: 8 }, async (world) => {
+  simulate({ peers: 3, seed: 8 }, async (world) => {
     const [a, b] = world.peers
     const take = async () => {
       for await (const record of b.topic<number>('orders').subscribe({ name: 'mail', from: 'earliest' })) {

@@ -8,10 +8,7 @@ import { suite } from '../../helper/suite.ts'
 import { cutOff, on, withMesh } from '../claim/mesh.ts'
 
 const test = suite('view')
-const production = { production: true, mesh: 'secret' }
-const modes = { production, 'never-alone': { neverAlone: true, expectPeers: 3 } }
-const story = (name, options, act, count = 3) =>
-  test(name, () => withMesh(count, act, { options }), { deadlineMs: 120_000 })
+const story = (name, act, count = 3) => test(name, () => withMesh(count, act), { deadlineMs: 120_000 })
 const heal = (world) => world.network.setCut(() => false)
 const codeOf = (call) =>
   call.then(
@@ -38,109 +35,91 @@ async function amqpOn(host) {
   return (user?) => host.within(() => AmqpClient.connect((stream) => listener.accept(stream), new Rng('amqp'), user))
 }
 
-for (const [mode, options] of Object.entries(modes)) {
-  for (const [kind, cutMs] of [
-    ['log', 4_000],
-    ['durable', 4_000],
-    ['durable', 20_000],
-  ])
-    if (mode !== 'production' || cutMs < 8_000)
-      story(
-        `${mode}: a ${kind} queue that was bound during a cut of ${cutMs} ms gets the messages, in order`,
-        options,
-        async (mesh) => {
-          const { world, hosts } = mesh
-          const [admin, , sender] = await setUp(mesh, { kind })
-          cutOff(world, hosts[2])
-          const healed = world.sleep(cutMs).then(() => heal(world))
-          await admin.bind('audit', 'orders')
-          assert.equal(new Set(await sender.send('', numbers(20), through)), new Set(['stored']))
-          await healed
-          await world.sleep(3_000)
-          assert.equal(await textsIn(admin, 'audit'), numbers(20))
-          assert.equal(await textsIn(admin, 'billing'), numbers(20))
-        },
-      )
-
-  story(`${mode}: every way of publishing reaches what was bound during a cut`, options, async (mesh) => {
+for (const [kind, cutMs] of [
+  ['log', 4_000],
+  ['durable', 4_000],
+  ['durable', 20_000],
+])
+  story(`a ${kind} queue that was bound during a cut of ${cutMs} ms gets the messages, in order`, async (mesh) => {
     const { world, hosts } = mesh
-    const [admin, other, sender] = await setUp(mesh, { kind: 'durable' })
-    await admin.declare('sensors', 'durable')
-    await other.declare('watcher', 'temporary')
-    await sender.declare('returned', 'durable', { deadLetter: { exchange: 'orders' } })
-    await sender.send('returned', ['"dead"'])
-    const doomed = await sender.withQueue('returned', (queue) => queue.take())
-    const exchange = await on(hosts[2], (peer) => peer.exchange('orders'))
-    await on(hosts[2], (peer) => peer.subjects().publish('warm.up', 0))
+    const [admin, , sender] = await setUp(mesh, { kind })
     cutOff(world, hosts[2])
-    const healed = world.sleep(4_500).then(() => heal(world))
-    const binding = on(hosts[0], (peer) => peer.subjects().bind('sensors', 'heat'))
-    await Promise.all([admin.bind('audit', 'orders'), other.bind('watcher', 'orders'), binding])
-    await on(hosts[2], (peer) =>
-      Promise.all([
-        exchange.publish('api'),
-        peer.commit({ send: [{ exchange: 'orders', value: 'commit' }] }),
-        doomed.reject(),
-        ...[1, 2, 3].map((value) => peer.subjects().publish('heat', value)),
-      ]),
-    )
+    const healed = world.sleep(cutMs).then(() => heal(world))
+    await admin.bind('audit', 'orders')
+    assert.equal(new Set(await sender.send('', numbers(20), through)), new Set(['stored']))
     await healed
-    await world.sleep(10_000)
-    for (const queue of ['audit', 'billing', 'watcher'])
-      assert.equal((await textsIn(other, queue)).sort(), ['"api"', '"commit"', '"dead"'], queue)
-    assert.equal(await textsIn(admin, 'sensors'), ['1', '2', '3'])
+    await world.sleep(3_000)
+    assert.equal(await textsIn(admin, 'audit'), numbers(20))
+    assert.equal(await textsIn(admin, 'billing'), numbers(20))
   })
 
-  story(`${mode}: a paused peer does not take a message for unroutable`, options, async (mesh) => {
-    const { world, hosts } = mesh
-    const [admin] = await setUp(mesh, { type: 'direct' })
-    const connect = await amqpOn(hosts[2])
-    const client = await connect()
-    hosts[2].pause()
-    const confirmed = hosts[2].within(() => client.publish('orders', 'late', 'hello'))
-    await admin.bind('audit', 'orders', 'late')
-    await world.sleep(2_000)
-    hosts[2].resume()
-    assert.is(await confirmed, true)
-    assert.equal(await textsIn(admin, 'audit'), ['hello'])
-  })
+story('every way of publishing reaches what was bound during a cut', async (mesh) => {
+  const { world, hosts } = mesh
+  const [admin, other, sender] = await setUp(mesh, { kind: 'durable' })
+  await admin.declare('sensors', 'durable')
+  await other.declare('watcher', 'temporary')
+  await sender.declare('returned', 'durable', { deadLetter: { exchange: 'orders' } })
+  await sender.send('returned', ['"dead"'])
+  const doomed = await sender.withQueue('returned', (queue) => queue.take())
+  const exchange = await on(hosts[2], (peer) => peer.exchange('orders'))
+  await on(hosts[2], (peer) => peer.subjects().publish('warm.up', 0))
+  cutOff(world, hosts[2])
+  const healed = world.sleep(4_500).then(() => heal(world))
+  const binding = on(hosts[0], (peer) => peer.subjects().bind('sensors', 'heat'))
+  await Promise.all([admin.bind('audit', 'orders'), other.bind('watcher', 'orders'), binding])
+  await on(hosts[2], (peer) =>
+    Promise.all([
+      exchange.publish('api'),
+      peer.commit({ send: [{ exchange: 'orders', value: 'commit' }] }),
+      doomed.reject(),
+      ...[1, 2, 3].map((value) => peer.subjects().publish('heat', value)),
+    ]),
+  )
+  await healed
+  await world.sleep(10_000)
+  for (const queue of ['audit', 'billing', 'watcher'])
+    assert.equal((await textsIn(other, queue)).sort(), ['"api"', '"commit"', '"dead"'], queue)
+  assert.equal(await textsIn(admin, 'sensors'), ['1', '2', '3'])
+})
 
-  story(`${mode}: a binding that is added under load duplicates nothing`, options, async (mesh) => {
-    const { world, hosts } = mesh
-    const [admin, other] = await setUp(mesh, { type: 'consistent-hash', route: '1' })
-    await admin.exchange('events', 'topic')
-    await other.declare('watcher', 'temporary')
-    await other.bind('watcher', 'events', 'a.*')
-    const exchanges = await on(hosts[2], (peer) => Promise.all(['orders', 'events'].map((name) => peer.exchange(name))))
-    const changed = world
-      .sleep(100)
-      .then(() => Promise.all([admin.bind('audit', 'orders', '1'), other.bind('watcher', 'events', '#')]))
-    const sent = []
-    for (let n = 0; n < 100; n++) {
-      for (const exchange of exchanges) sent.push(on(hosts[2], () => exchange.publish(n, { route: `a.${n}` })))
-      await world.sleep(5)
-    }
-    await Promise.all([changed, ...sent])
-    const hashed = [await textsIn(admin, 'audit'), await textsIn(admin, 'billing')]
-    assert.ok(hashed.every(({ length }) => length > 0))
-    assert.equal(hashed.flat().sort(), numbers(100).sort())
-    assert.equal(await textsIn(other, 'watcher'), numbers(100))
-  })
-}
+story('a paused peer does not take a message for unroutable', async (mesh) => {
+  const { world, hosts } = mesh
+  const [admin] = await setUp(mesh, { type: 'direct' })
+  const connect = await amqpOn(hosts[2])
+  const client = await connect()
+  hosts[2].pause()
+  const confirmed = hosts[2].within(() => client.publish('orders', 'late', 'hello'))
+  await admin.bind('audit', 'orders', 'late')
+  await world.sleep(2_000)
+  hosts[2].resume()
+  assert.is(await confirmed, true)
+  assert.equal(await textsIn(admin, 'audit'), ['hello'])
+})
 
-story('without production, a peer that is cut off still declares, binds and confirms', {}, async (mesh) => {
-  const [, , alone] = await setUp(mesh, { kind: 'durable' })
-  cutOff(mesh.world, mesh.hosts[2])
-  await mesh.world.sleep(40_000)
-  await alone.declare('local', 'durable')
-  await alone.bind('local', 'orders')
-  assert.equal(await alone.send('', ['offline'], through), ['stored'])
-  assert.equal(await textsIn(alone, 'local'), ['offline'])
+story('a binding that is added under load duplicates nothing', async (mesh) => {
+  const { world, hosts } = mesh
+  const [admin, other] = await setUp(mesh, { type: 'consistent-hash', route: '1' })
+  await admin.exchange('events', 'topic')
+  await other.declare('watcher', 'temporary')
+  await other.bind('watcher', 'events', 'a.*')
+  const exchanges = await on(hosts[2], (peer) => Promise.all(['orders', 'events'].map((name) => peer.exchange(name))))
+  const changed = world
+    .sleep(100)
+    .then(() => Promise.all([admin.bind('audit', 'orders', '1'), other.bind('watcher', 'events', '#')]))
+  const sent = []
+  for (let n = 0; n < 100; n++) {
+    for (const exchange of exchanges) sent.push(on(hosts[2], () => exchange.publish(n, { route: `a.${n}` })))
+    await world.sleep(5)
+  }
+  await Promise.all([changed, ...sent])
+  const hashed = [await textsIn(admin, 'audit'), await textsIn(admin, 'billing')]
+  assert.ok(hashed.every(({ length }) => length > 0))
+  assert.equal(hashed.flat().sort(), numbers(100).sort())
+  assert.equal(await textsIn(other, 'watcher'), numbers(100))
 })
 
 story(
-  'a minority changes nothing and confirms nothing, even with two disks',
-  { ...production, expectPeers: 5 },
+  'a minority with two disks changes nothing, and confirms only records of topics',
   async (mesh) => {
     const { world, hosts } = mesh
     const [admin] = await setUp(mesh, { kind: 'durable' })
@@ -157,7 +136,7 @@ story(
       peer.queue('billing').send(2),
     ]
     assert.equal(new Set(await on(hosts[4], (peer) => Promise.all(calls(peer).map(codeOf)))), new Set(['NoMajority']))
-    assert.is(await codeOf(on(hosts[4], (peer) => peer.topic('news').publish(1))), 'ConfirmTimeout')
+    assert.is(await codeOf(on(hosts[4], (peer) => peer.topic('news').publish(1))), 'accepted')
     heal(world)
     await world.sleep(30_000)
     await on(hosts[4], () => exchange.publish(3))
@@ -167,79 +146,70 @@ story(
   5,
 )
 
-story(
-  'a peer that was paused or cut off honours a revocation, and then sends its clients away',
-  production,
-  async (mesh) => {
-    const { world, hosts } = mesh
-    const [admin] = await setUp(mesh, { kind: 'durable' })
-    const grant = (rights) => on(hosts[0], (peer) => peer.users.setRights('ann', '/', rights))
-    await on(hosts[0], (peer) => peer.users.addHashed('ann', false, passwordHash))
-    await grant({ write: '.*', read: '.*' })
-    const connect = await amqpOn(hosts[2])
-    const sender = await connect('ann')
-    hosts[2].pause()
-    await grant({ read: '.*' })
-    const confirmed = hosts[2].within(() => sender.publish('', 'audit', 'forbidden'))
-    hosts[2].resume()
-    assert.is(await confirmed, false)
+story('a peer that was paused or cut off honours a revocation, and then sends its clients away', async (mesh) => {
+  const { world, hosts } = mesh
+  const [admin] = await setUp(mesh, { kind: 'durable' })
+  const grant = (rights) => on(hosts[0], (peer) => peer.users.setRights('ann', '/', rights))
+  await on(hosts[0], (peer) => peer.users.addHashed('ann', false, passwordHash))
+  await grant({ write: '.*', read: '.*' })
+  const connect = await amqpOn(hosts[2])
+  const sender = await connect('ann')
+  hosts[2].pause()
+  await grant({ read: '.*' })
+  const confirmed = hosts[2].within(() => sender.publish('', 'audit', 'forbidden'))
+  hosts[2].resume()
+  assert.is(await confirmed, false)
 
-    await admin.send('billing', ['one', 'two'])
-    const [reader, got] = [await connect('ann'), []]
-    reader.listen((message) => got.push(message))
-    await hosts[2].within(() => reader.call('basic.qos', { prefetchCount: 1 }))
-    await hosts[2].within(() => reader.call('basic.consume', { queue: 'billing' }))
-    await mesh.until(() => got.length === 1)
-    cutOff(world, hosts[2])
-    await grant({})
-    hosts[2].within(() => reader.send('basic.ack', { deliveryTag: got[0].deliveryTag }))
-    assert.match(await reader.ended.catch(({ message }) => message), 'cannot reach a majority')
-    assert.is(got.length, 1)
-    assert.is(
-      await connect('ann').then(
-        () => 'accepted',
-        () => 'refused',
+  await admin.send('billing', ['one', 'two'])
+  const [reader, got] = [await connect('ann'), []]
+  reader.listen((message) => got.push(message))
+  await hosts[2].within(() => reader.call('basic.qos', { prefetchCount: 1 }))
+  await hosts[2].within(() => reader.call('basic.consume', { queue: 'billing' }))
+  await mesh.until(() => got.length === 1)
+  cutOff(world, hosts[2])
+  await grant({})
+  hosts[2].within(() => reader.send('basic.ack', { deliveryTag: got[0].deliveryTag }))
+  assert.match(await reader.ended.catch(({ message }) => message), 'cannot reach a majority')
+  assert.is(got.length, 1)
+  assert.is(
+    await connect('ann').then(
+      () => 'accepted',
+      () => 'refused',
+    ),
+    'refused',
+  )
+  heal(world)
+  await mesh.until(
+    () =>
+      connect('ann').then(
+        () => true,
+        () => false,
       ),
-      'refused',
-    )
-    heal(world)
-    await mesh.until(
-      () =>
-        connect('ann').then(
-          () => true,
-          () => false,
-        ),
-      60_000,
-    )
-    assert.equal(await textsIn(admin, 'audit'), [])
-  },
-)
+    60_000,
+  )
+  assert.equal(await textsIn(admin, 'audit'), [])
+})
 
-story(
-  'a change on a peer with a slow clock wins over an earlier change that the peer had missed',
-  production,
-  async (mesh) => {
-    const { world, hosts } = mesh
-    const [admin] = await setUp(mesh)
-    hosts[2].skewMs = -30_000
-    cutOff(world, hosts[2])
-    await admin.bind('audit', 'orders')
-    const unbinding = on(hosts[2], (peer) => peer.queue('audit').unbind('orders'))
-    await world.sleep(1_000)
-    heal(world)
-    await unbinding
-    await admin.send('', ['after'], through)
-    assert.equal(await textsIn(admin, 'audit'), [])
-  },
-)
+story('a change on a peer with a slow clock wins over an earlier change that the peer had missed', async (mesh) => {
+  const { world, hosts } = mesh
+  const [admin] = await setUp(mesh)
+  hosts[2].skewMs = -30_000
+  cutOff(world, hosts[2])
+  await admin.bind('audit', 'orders')
+  const unbinding = on(hosts[2], (peer) => peer.queue('audit').unbind('orders'))
+  await world.sleep(1_000)
+  heal(world)
+  await unbinding
+  await admin.send('', ['after'], through)
+  assert.equal(await textsIn(admin, 'audit'), [])
+})
 
 story(
   'an application that returns to wholly new arbiters finds them, and the changes of the old ones',
-  production,
   async (mesh) => {
     const { world, hosts, add } = mesh
     const [admin] = await setUp(mesh, { kind: 'durable' })
-    const app = await add({ role: 'guest', production: undefined })
+    const app = await add({ role: 'guest' })
     await on(app, async (peer) => (await peer.exchange('orders')).publish(0))
     await app.stop()
     await admin.bind('audit', 'orders')
@@ -257,7 +227,7 @@ story(
   },
 )
 
-story('two of three servers serve, although the third was the last to stop', production, async (mesh) => {
+story('two of three servers serve, although the third was the last to stop', async (mesh) => {
   const { hosts } = mesh
   await setUp(mesh, { kind: 'durable' })
   for (const host of hosts) await host.stop()
@@ -266,30 +236,23 @@ story('two of three servers serve, although the third was the last to stop', pro
   assert.equal(await clientOf(hosts[1]).send('', ['back'], through), ['stored'])
 })
 
-for (const repair of ['removing the others', 'turning production off'])
-  story(`the last of three servers changes metadata again after ${repair}`, production, async (mesh) => {
-    const {
-      world,
-      hosts: [last, ...lost],
-    } = mesh
-    await setUp(mesh, { kind: 'durable' })
-    const ids = lost.map(({ peer }) => peer.id)
-    for (const host of lost) host.crash('power')
-    await world.sleep(60_000)
-    const bind = () => codeOf(on(last, (peer) => peer.queue('audit').bind('orders')))
-    assert.is(await bind(), 'NoMajority')
-    if (repair === 'removing the others')
-      for (const id of ids) await on(last, (peer) => peer.removePeer(id, { force: true }))
-    else {
-      await last.stop()
-      last.options.production = false
-      await last.start()
-    }
-    assert.is(await bind(), 'accepted')
-  })
+story('the last of three servers changes metadata again after removing the others', async (mesh) => {
+  const {
+    world,
+    hosts: [last, ...lost],
+  } = mesh
+  await setUp(mesh, { kind: 'durable' })
+  const ids = lost.map(({ peer }) => peer.id)
+  for (const host of lost) host.crash('power')
+  await world.sleep(60_000)
+  const bind = () => codeOf(on(last, (peer) => peer.queue('audit').bind('orders')))
+  assert.is(await bind(), 'NoMajority')
+  for (const id of ids) await on(last, (peer) => peer.removePeer(id, { force: true }))
+  assert.is(await bind(), 'accepted')
+})
 
-story('a deletion covers the records of a peer whose clock is ahead', production, async ({ world, hosts, add }) => {
-  const app = await add({ role: 'guest', production: undefined })
+story('a deletion covers the records of a peer whose clock is ahead', async ({ world, hosts, add }) => {
+  const app = await add({ role: 'guest' })
   await on(app, (peer) => peer.topic('news').delete())
   hosts[2].skewMs = 30_000
   await on(hosts[2], (peer) => peer.topic('news').publish('old'))
@@ -302,7 +265,7 @@ story('a deletion covers the records of a peer whose clock is ahead', production
   assert.is(first.value.value, 'new')
 })
 
-story('a group starts anew after its topic with a long name was deleted', {}, async ({ world, hosts: [a, b] }) => {
+story('a group starts anew after its topic with a long name was deleted', async ({ world, hosts: [a, b] }) => {
   const name = 'x'.repeat(240)
   const typeOf = (host, type) =>
     on(host, async (peer) => (await peer.topic(name).group('billing', { type }).status()).settings.type)
@@ -313,7 +276,7 @@ story('a group starts anew after its topic with a long name was deleted', {}, as
   assert.is(await typeOf(b, 'shared'), 'shared')
 })
 
-story('the barrier adds no round trip to a publish of a busy peer', production, async (mesh) => {
+story('the barrier adds no round trip to a publish of a busy peer', async (mesh) => {
   const { world, hosts } = mesh
   await setUp(mesh, { kind: 'durable' })
   world.network.setQuality(() => ({ delayMs: 50, jitterMs: 0 }))

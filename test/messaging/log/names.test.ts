@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import * as assert from 'uvu/assert'
 import { findingsOf, logStatusesOf } from '../../../node/base/diagnosis/diagnosis.ts'
 import { createPeer } from '../../../node/index.ts'
-import { cutOff, on, withMesh } from '../../cluster/claim/mesh.ts'
+import { on, withMesh } from '../../cluster/claim/mesh.ts'
 import { codeOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 

@@ -67,7 +67,10 @@ test('a send with `confirm: 0` does not wait for the cluster, but does not overt
     const begun = world.time.now()
     await send(1, { confirm: 0 })
     assert.ok(world.time.now() - begun < 100)
-    await Promise.allSettled([send(2, { timeoutMs: 2_000 }), send(3, { confirm: 0 })])
+    const held = Promise.allSettled([send(2, { timeoutMs: 2_000 }), send(3, { confirm: 0 })])
+    await world.sleep(2_500)
+    cutOff(world)
+    await held
     assert.equal(await receive(sender, 30_000), [1, 2, 3])
   }))
 
@@ -97,7 +100,10 @@ test('the delay and the time to live of a held message count from the send', () 
     cutOff(world, old)
     const sender = await add()
     const send = (value, options) => on(sender, (peer) => peer.queue('jobs').send(value, options))
-    await Promise.all([send(1, { expiresMs: 5_000 }), send(2, { delayMs: 8_000 }), send(3, { expiresMs: 60_000 })])
+    const sends = [send(1, { expiresMs: 5_000 }), send(2, { delayMs: 8_000 }), send(3, { expiresMs: 60_000 })]
+    await world.sleep(10_000)
+    cutOff(world)
+    await Promise.all(sends)
     const received = [...(await receive(sender, 1_000)), ...(await receive(sender, 1_000))]
     assert.equal(received.sort(), [2, 3])
   }))
@@ -115,11 +121,12 @@ test('a held message reaches a waiting consumer of a queue whose time to live is
     assert.equal(await received, [1])
   }))
 
-test('a send waits only briefly if the join address refuses the connection', () =>
+test('a send is not confirmed while the join address refuses the connection', () =>
   withMesh(1, async ({ hosts: [old], add }) => {
     await old.stop()
     const sender = await add({ join: [old] })
-    assert.is((await on(sender, (peer) => peer.queue('jobs').send(1, { timeoutMs: 2_000 }))).copies, 0)
+    const sending = on(sender, (peer) => peer.queue('jobs').send(1, { timeoutMs: 2_000 }))
+    assert.match((await sending.catch((error) => error)).message, 'still joining')
   }))
 
 for (const waitMs of [0, 5_000])
