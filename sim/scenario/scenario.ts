@@ -1,9 +1,10 @@
 /** Reads and validates scenario files, which describe a run in YAML. Each error names the file, line and field. */
-import { isUtf8 } from 'node:buffer'
+
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import * as yaml from 'yaml'
 import type { z } from 'zod'
+import { textOf } from '../../node/base/wire/file-text.ts'
 import { parseYaml } from '../../node/base/wire/yaml.ts'
 import type { Violation } from '../check/judge.ts'
 import type { Plan } from '../plan.ts'
@@ -41,20 +42,14 @@ export class ScenarioError extends Error {
 export function loadScenario(path: string): Scenario {
   const example = join(import.meta.dirname, '../..', path)
   const found = !existsSync(path) && existsSync(example) ? example : path
-  return parseScenario(textOf(readFileSync(found), basename(path)), basename(path))
+  return parseScenario(textIn(readFileSync(found), basename(path)), basename(path))
 }
 
-/** Decodes a YAML file as UTF-8 or UTF-16. A byte order mark, or a NUL in the first two bytes, indicates UTF-16. */
-function textOf(bytes: Buffer, file: string): string {
-  const [first, second] = bytes
-  const isLittle = (first === 0xff && second === 0xfe) || second === 0
-  const isBig = (first === 0xfe && second === 0xff) || first === 0
+function textIn(bytes: Buffer, file: string): string {
   try {
-    return new TextDecoder(isBig ? 'utf-16be' : isLittle ? 'utf-16le' : 'utf-8', { fatal: true }).decode(bytes)
-  } catch {
-    const lines = bytes.toString('latin1').split(/\r\n?|\n/)
-    const line = lines.findIndex((text) => !isUtf8(Buffer.from(text, 'latin1'))) + 1
-    throw new ScenarioError(file, line, '', 'is not UTF-8: save the file as that')
+    return textOf(bytes)
+  } catch (error) {
+    throw new ScenarioError(file, 1, '', `cannot be read: ${(error as Error).message}`)
   }
 }
 

@@ -33,6 +33,7 @@ class AmqpClient implements Client {
   async createQueue(name: string, { maxReceives = 0, dead }: Parameters<Client['createQueue']>[1]) {
     const { channel } = await this.#open()
     const limited = {
+      'x-queue-type': 'quorum',
       'x-delivery-limit': maxReceives - 1,
       'x-dead-letter-exchange': '',
       'x-dead-letter-routing-key': dead,

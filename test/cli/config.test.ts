@@ -140,7 +140,6 @@ test('the file is read as people save it', async (tools) => {
     text.replaceAll('\n', '\r'),
     `\ufeff${text}`,
     utf16,
-    utf16.subarray(2),
     Buffer.from(utf16).swap16(),
   ]
   for (const bytes of saved) {
@@ -150,6 +149,7 @@ test('the file is read as people save it', async (tools) => {
   for (const nothing of ['', '# nothing yet\n', '---\n'])
     assert.is((await optionsWith(fileIn(tools, nothing), 'sub', 'a')).key, undefined)
   assert.match(await refusalOf(fileIn(tools, Buffer.from(text, 'latin1')), 'status'), 'not UTF-8')
+  assert.match(await refusalOf(fileIn(tools, utf16.subarray(2)), 'status'), 'without a byte order mark')
 })
 
 test('options may stand before the command', () => {

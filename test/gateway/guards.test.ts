@@ -120,11 +120,26 @@ test('a selector, and the selectors of a connection, may read a message only so 
   assert.equal([parseSelector(repeated('note < 5', 4_000)).matches({ headers, time: 0 }), reads], [false, 1])
 
   const client = await StompClient.to(use, await serverOf(use))
-  const asked = { destination: '/topic/news', selector: repeated("note LIKE '%_b%'", 100) }
+  const asked = { destination: '/topic/news', selector: repeated("note LIKE '%_b%'", 55) }
   const subscribe = async (id) => (await client.answerTo('SUBSCRIBE', { ...asked, id })).command
   for (let id = 0; id < 9; id++) assert.is(await subscribe(id), 'RECEIPT')
   await client.ask('UNSUBSCRIBE', { id: 0 })
   assert.equal([await subscribe(9), await subscribe(10)], ['RECEIPT', 'ERROR'])
+})
+
+test('a selector that searches gets all its messages of a large backlog, in order', async ({ use }) => {
+  const client = await StompClient.to(use, await serverOf(use))
+  const numbers = [...Array(12).keys()]
+  for (const destination of ['/topic/news', '/temp-queue/jobs']) {
+    const subscribe = () => client.ask('SUBSCRIBE', { destination, id: destination, selector: "note LIKE '%a_b%'" })
+    if (destination.startsWith('/topic')) await subscribe()
+    const noteOf = (number) => 'a'.repeat(30_000) + (number % 2 === 0 ? 'b' : '')
+    await Promise.all(
+      numbers.map((number) => client.ask('SEND', { destination, note: noteOf(number) }, String(number))),
+    )
+    if (!destination.startsWith('/topic')) await subscribe()
+    for (const number of numbers.filter((each) => each % 2 === 0)) assert.is((await client.next()).text, String(number))
+  }
 })
 
 test('JSON with too many values is refused before it is parsed', async ({ use }) => {

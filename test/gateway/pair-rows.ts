@@ -101,7 +101,11 @@ async function amqp091Row(
     channel,
     isTyped: true,
     async declare(name, { deadLetter, expiresMs } = {}) {
-      const route = { deadLetterExchange: '', deadLetterRoutingKey: deadLetter, arguments: { 'x-delivery-limit': 0 } }
+      const route = {
+        deadLetterExchange: '',
+        deadLetterRoutingKey: deadLetter,
+        arguments: { 'x-queue-type': 'quorum', 'x-delivery-limit': 0 },
+      }
       return (await channel.assertQueue(name, { messageTtl: expiresMs, ...(deadLetter && route) })).queue
     },
     send(queue, text, amount) {

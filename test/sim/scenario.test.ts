@@ -197,9 +197,7 @@ test('a scenario is the same however it was saved', async ({ dir }) => {
     Buffer.from(text.replaceAll('\n', '\r\n')),
     Buffer.from(text.replaceAll('\n', '\r')),
     Buffer.from(`\ufeff${text}`, 'utf16le'),
-    Buffer.from(text, 'utf16le'),
     big(`\ufeff${text}`),
-    big(text),
   ]
   const file = join(dir(), 'saved.yaml')
   const plain = parseScenario(text)
@@ -209,7 +207,9 @@ test('a scenario is the same however it was saved', async ({ dir }) => {
     assert.equal([about, plan], [plain.about, plain.plan])
   }
   writeFileSync(file, Buffer.from(text.replace('about', '\nabout'), 'latin1'))
-  assert.throws(() => loadScenario(file), 'saved.yaml:2: is not UTF-8')
+  assert.throws(() => loadScenario(file), /saved.yaml:1: cannot be read: it is not UTF-8/)
+  writeFileSync(file, big(text))
+  assert.throws(() => loadScenario(file), /without a byte order mark/)
 })
 
 test.run()

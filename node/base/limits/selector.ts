@@ -13,10 +13,12 @@ export const selectorLimits = {
    * How often one selector may read through a property, which can have 64 KiB. A LIKE pattern with text between two `%`
    * counts once, or four times and more if that text has a `_` or is long. So does each `+`, which can join texts.
    */
-  selectorPassesMax: 512,
+  selectorPassesMax: 256,
   /**
-   * The passes of all selectors of one connection, where 256 characters of a selector count as a pass too. A further
+   * The passes of all selectors of one connection, where 1,024 characters of a selector count as a pass too. A further
    * consumer is refused, because one message is matched against all selectors at once.
    */
-  connectionSelectorPassesMax: 4_096,
+  connectionSelectorPassesMax: 2_048,
+  /** After selectors that search have read this many bytes of messages, other work gets a turn. */
+  selectorTurnBytes: 65_536,
 } as const

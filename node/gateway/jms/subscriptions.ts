@@ -71,7 +71,7 @@ export class Subscriptions {
     const chosen = optionsIn(options, this.#parts.scope)
     if (this.#open.size >= limits.jmsSubscriptionsMax)
       throw new JmsError('limit', `a connection can have at most ${limits.jmsSubscriptionsMax} consumers`)
-    const passes = chosen.selector?.passes ?? 0
+    const passes = (chosen.selector?.passes ?? 0) * parts.length
     if (this.#selectorPasses + passes > limits.connectionSelectorPassesMax)
       throw new JmsError(
         'limit',

@@ -9,6 +9,8 @@ import { topicPrefixes } from './parts.ts'
 export interface Slice extends Opened {
   readonly from: number
   readonly to: number
+  /** The work of reading the slice, in records. A slice that is full, by records or by bytes, costs `deliveredMax`. */
+  readonly cost: number
 }
 
 const retryMs = 1_000
@@ -29,7 +31,7 @@ export class Pace {
   }
 
   after(slice: Slice | undefined): Promise<void> | undefined {
-    this.#cost += sliceCost + (slice === undefined ? 0 : slice.to - slice.from)
+    this.#cost += sliceCost + (slice?.cost ?? 0)
     if (this.#cost < limits.deliveredMax) return undefined
     this.#cost = 0
     return this.#clock.breathe()
@@ -37,6 +39,8 @@ export class Pace {
 }
 
 export class LogFollower {
+  /** Makes the slices smaller, for readers whose work grows with the size of a message. */
+  sliceBytesMax = Number.POSITIVE_INFINITY
   /** The offset of the next record to read. */
   offset: number
   /** True while the next record is damaged or unreadable, so that all later records are unknown. */
@@ -82,7 +86,7 @@ export class LogFollower {
     const pace = new Pace(this.#clock)
     while (!this.#isClosed) {
       this.#isChanged = false
-      const step = await readSlice(this.log, this.offset)
+      const step = await readSlice(this.log, this.offset, this.sliceBytesMax)
       if (this.#isClosed) break
       this.isBlocked = step === 'failed'
       if (this.isBlocked) this.#clock.after(retryMs, () => this.#wake())
@@ -112,6 +116,7 @@ export class LogFollower {
 export async function readSlice(
   log: TopicLog,
   offset: number,
+  bytesMax = Number.POSITIVE_INFINITY,
 ): Promise<{ slice: Slice | undefined; next: number } | 'end' | 'failed'> {
   // Callers treat any failure like damage: they try again, and a client that waits gets `ReadTimeout`.
   const found = await log.at(Math.max(offset, log.startOffset)).catch(() => 'failed' as const)
@@ -121,6 +126,9 @@ export async function readSlice(
   const records = log.topic.startsWith(topicPrefixes.sessions) ? openBatch(found.batch) : recordsOf(found.batch)
   if (records === undefined) return { slice: undefined, next: found.nextOffset }
   const from = Math.max(0, offset - found.offset)
-  const to = Math.min(records.count, from + limits.deliveredMax)
-  return { slice: { head: found.batch.head, records, offset: found.offset, from, to }, next: found.offset + to }
+  const { head } = found.batch
+  const fitting = Math.min(limits.deliveredMax, Math.ceil((bytesMax * records.count) / head.fields.rawBytes))
+  const to = Math.min(records.count, from + fitting)
+  const cost = ((to - from) * limits.deliveredMax) / fitting
+  return { slice: { head, records, offset: found.offset, from, to, cost }, next: found.offset + to }
 }

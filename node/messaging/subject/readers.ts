@@ -120,6 +120,7 @@ export class Readers {
 
   /** Adds a filter for the messages from now on, or changes the options of the filter that has this key. */
   setFilter(subscriber: Subscriber, key: string, filter: SubjectFilter): void {
+    if (filter.selector?.passes) this.follower.sliceBytesMax = limits.selectorTurnBytes
     const known = subscriber.interests.get(key)
     const from = known !== undefined ? known.from : this.isLive(subscriber) ? undefined : this.position
     if (known !== undefined) subscriber.reader?.filters.delete(known.filter, known)
@@ -201,7 +202,7 @@ export class Readers {
         break
       }
       const liveOffset = this.follower.offset
-      const step = await readSlice(this.log, oldest)
+      const step = await readSlice(this.log, oldest, this.follower.sliceBytesMax)
       if (step === 'end') offset = liveOffset
       else if (step === 'failed') await sleep(this.clock, retryMs)
       else {

@@ -72,7 +72,12 @@ test('a message that was returned too often goes to the queue for dead letters',
   const endpoint = await endpointOf(use)
   const channel = await channelTo(use, endpoint)
   await channel.assertQueue('lost')
-  const args = { 'x-delivery-limit': 1, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'lost' }
+  const args = {
+    'x-queue-type': 'quorum',
+    'x-delivery-limit': 1,
+    'x-dead-letter-exchange': '',
+    'x-dead-letter-routing-key': 'lost',
+  }
   await channel.assertQueue('jobs', { arguments: args })
   channel.sendToQueue('jobs', Buffer.from('one'))
   for (let i = 0; i < 2; i++) channel.nack((await received(channel, 'jobs', 1))[0] as ConsumeMessage)

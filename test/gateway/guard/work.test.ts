@@ -109,7 +109,8 @@ test('a pattern spends its budget over all the names of a list', () => {
 test('a selector never skips a stored message that matches, even if many conditions each search a huge property', () => {
   const matches = (count, length) =>
     parseSelector(`${"a LIKE '%a_b%' OR ".repeat(count)}TRUE`).matches({ headers: { a: 'a'.repeat(length) }, time: 0 })
-  assert.equal([matches(600, 1_000), matches(20, 60_000), matches(600, 60_000)], [true, true, true])
+  assert.equal([matches(60, 1_000), matches(20, 60_000), matches(60, 60_000)], [true, true, true])
+  assert.throws(() => matches(600, 1_000), /too many/)
 })
 
 test('LIKE finds a long segment where a regular expression finds it', () => {

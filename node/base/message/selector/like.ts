@@ -96,6 +96,7 @@ function searchOf(segment: Segment): Search {
         getOrAdd(masks, char.codePointAt(0), () => ofOthers.slice()),
         bit,
       )
+  if (state.length === 1) return shortSearchOf(segment.length, ofOthers, masks)
   return (text, from) => {
     state.fill(0)
     for (let at = from; at < text.length; ) {
@@ -107,6 +108,23 @@ function searchOf(segment: Segment): Search {
         carry = before >>> 31
       }
       if ((state[state.length - 1] as number) & (1 << (segment.length - 1))) return at
+    }
+    return -1
+  }
+}
+
+/** The same for a segment that fits into one word, which is several times faster. */
+function shortSearchOf(length: number, ofOthers: Int32Array, masks: Map<number | undefined, Int32Array>): Search {
+  const maskOf = (code: number | undefined) => (masks.get(code) ?? ofOthers)[0] as number
+  const ofAscii = Int32Array.from({ length: 128 }, (_, code) => maskOf(code))
+  const found = 1 << (length - 1)
+  return (text, from) => {
+    let state = 0
+    for (let at = from; at < text.length; ) {
+      const unit = text.charCodeAt(at)
+      state = ((state << 1) | 1) & (unit < 128 ? (ofAscii[unit] as number) : maskOf(text.codePointAt(at)))
+      at += unit < 128 ? 1 : widthAt(text, at)
+      if (state & found) return at
     }
     return -1
   }

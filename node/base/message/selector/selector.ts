@@ -10,7 +10,7 @@ import { invalidSelector } from './tokens.ts'
 
 export type { Selectable }
 
-const charsPerPass = 256
+const charsPerPass = 1_024
 
 /** ActiveMQ's prefix for a selector in which any string may stand for a number or a boolean. */
 export const convertingPrefix = 'convert_string_expressions:'

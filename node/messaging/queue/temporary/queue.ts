@@ -198,7 +198,12 @@ export class TemporaryQueue implements SharedQueue {
     if (isRefused) return () => undefined
     this.#insertConsumer(consumer)
     if (consumer.selector !== undefined) {
-      this.#selections ??= new Selections()
+      this.#selections ??= new Selections((act) =>
+        this.#parts.clock.after(0, () => {
+          act()
+          this.deliver()
+        }),
+      )
       this.#selections.enter(consumer, this.#waiting.all())
     }
     this.touch()
