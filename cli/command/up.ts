@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { kindOf, LogLimit } from '../../node/base/diagnosis/diagnosis.ts'
+import { accountFolder } from '../../node/cluster/secret/account.ts'
 import {
   createPeer,
   decodeInvite,
@@ -104,7 +105,7 @@ async function up(options: UpOptions): Promise<void> {
     const secret = options.mesh || options.join?.map((text) => decodeInvite(text)?.secret).find(Boolean)
     if (data !== null) withdraw = await announce(data, { ...ready, token: gateway.token, mesh: secret }, stop)
     if (options.json) await writeJson({ event: 'ready', pid: process.pid, ...ready })
-    else greet(ready, shownTokenOf(gateway, options.api), asked === defaultFolder())
+    else greet(ready, shownTokenOf(gateway, options.api), accountFolder() !== undefined && asked === defaultFolder())
     for (const [listener, { endpoint }] of served)
       for (const [risk, why] of risksOf(listener, endpoint)) tell(`${paint('yellow', risk)} ${endpoint}: ${why}`)
     const removed = Promise.withResolvers<void>()

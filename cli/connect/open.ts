@@ -1,6 +1,7 @@
 /** Selects a command's peer: the one at `--api`, else the one that runs in the data directory, else a temporary one. */
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { accountFolder } from '../../node/cluster/secret/account.ts'
 import {
   connectPeer,
   createPeer,
@@ -184,13 +185,14 @@ export async function withRunningApi<T>(
   { api, data }: Pick<PlaceOptions, 'api' | 'data'>,
   act: (place: Login) => Promise<T>,
 ): Promise<T | undefined> {
-  const folder = data ?? defaultFolder()
+  const folder = data ?? (accountFolder() && defaultFolder())
   if (api !== undefined) {
     const login = await loginAt(api, folder)
     if (login) return act(login)
     const message = `no token for ${api}: give the data directory of that peer with --data, set GRAPEVINE_TOKEN, or log in with --api USER@HOST:PORT`
     throw new GrapevineError('ApiFailed', message, { status: 401 })
   }
+  if (folder === undefined) return undefined
   const running = await runningIn(folder).catch((error: unknown) => {
     // The default directory may belong to another user, for example after `sudo -u`.
     if (data === undefined) return undefined

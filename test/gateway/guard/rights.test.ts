@@ -25,7 +25,9 @@ test('a commit, a schedule and a binding create a queue only with the permission
     { ann: { write: '.*', read: '.*' }, bob: everything },
     { ...jobs, logs: [{ name: 'events' }] },
   )
-  let maxQueues = 1
+  // The topic takes one place of the quota.
+  await peer.topic('news').publish(1)
+  let maxQueues = 2
   for (const [path, body] of [
     ['commit', { send: [{ queue: 'a', value: '' }] }],
     ['schedule/add', { message: { queue: 'b', value: '' }, schedule: { delayMs: 1 } }],
@@ -40,7 +42,7 @@ test('a commit, a schedule and a binding create a queue only with the permission
     await peer.users.setQuota('/', { maxQueues: ++maxQueues })
     assert.is((await post('ann', path, body)).status, 403, path)
     assert.is((await post('bob', path, body)).status, 200, path)
-    await until(async () => (await queueNamesOf(peer)).length === maxQueues, 10_000, path)
+    await until(async () => (await queueNamesOf(peer)).length === maxQueues - 1, 10_000, path)
     assert.is((await post('ann', path, body)).status, 200, `${path}, once the queue exists`)
   }
 })
