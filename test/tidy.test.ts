@@ -369,6 +369,36 @@ test('comments fit into the width of the code, and name the thing first', () => 
   assert.ok(riddles.length < comments.length / 20, riddles.map(({ place, text }) => `\n${place}: ${text}`).join(''))
 })
 
+/** Small readers of stored formats that cannot be rewritten, or that the store needs before a peer exists. */
+const readersOfOldData = [
+  'node/messaging/log/snapshot/stored-base.ts',
+  'node/messaging/queue/redrive.ts',
+  'node/messaging/schema/catalog.ts',
+  'node/messaging/schema/identity.ts',
+  'node/storage/store/state/migrate.ts',
+]
+
+test('only node/upgrade/ and the readers of old data explain themselves by earlier releases', () => {
+  const history =
+    /\b(earlier|older|old|previous|former|first|last) releases?\b|\b(older|old) (peers?|members?|servers?|programs?)\b|(?<![\d.])0\.[1-4]\.0\b(?!\.\d)|\b(earlier|older) versions? of Grapevine/i
+  none(
+    sources
+      .filter((path) => /^(node\/(?!upgrade\/)|cli\/)/.test(path) && !readersOfOldData.includes(path))
+      .flatMap(commentsIn)
+      .filter(({ text }) => history.test(text.replace(/\s*\n\s*(\*|\/\/) */g, ' ')))
+      .map(({ place }) => `${place}: say what the code does today, or move it to node/upgrade/`),
+  )
+})
+
+test('only the wiring of a peer imports node/upgrade/', () => {
+  none(
+    imports
+      .filter(({ to }) => to.startsWith('node/upgrade/'))
+      .filter(({ from }) => !/^(test\/|node\/(upgrade\/|peer\/assemble\/|create\.ts))/.test(from))
+      .map(({ from, line, to }) => `${from}:${line}: imports ${to}: convert the stored data at the start instead`),
+  )
+})
+
 test('every test file runs its suite', () => {
   const paths = sources.filter((path) => path.endsWith('.test.ts'))
   none(
