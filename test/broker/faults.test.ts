@@ -47,21 +47,19 @@ story('a peer that is cut off deletes no queue by a rule', 3, async ({ hosts, wo
   await until(() => consumers.every(([, other]) => other.got.length === 1 && !other.isCancelled))
 })
 
-story(
-  'of two exclusive consumers from a partition, one is cancelled when the peers meet',
-  3,
-  async ({ hosts, world, until }) => {
-    const [a, b] = hosts.map((host) => clientOf(host))
-    await a.declare('mine', 'durable')
-    cutOff(world, hosts[0])
-    await world.sleep(30_000)
-    const consumers = [await a.consume('mine', { isExclusive: true }), await b.consume('mine', { isExclusive: true })]
-    world.network.setCut(() => false)
-    await until(() => consumers.some(({ isCancelled }) => isCancelled), 90_000)
-    await world.sleep(10_000)
-    assert.is(consumers.filter(({ isCancelled }) => isCancelled).length, 1)
-  },
-)
+story('a peer that is cut off gives no exclusive consumer and no name', 3, async ({ hosts, world }) => {
+  const [a, b] = hosts.map((host) => clientOf(host))
+  await a.declare('mine', 'durable')
+  const codeOf = (call) => call.catch(({ code }) => code)
+  const takeBoth = (client) => [client.consume('mine', { isExclusive: true }), client.declare('replies', 'exclusive')]
+  cutOff(world, hosts[0])
+  const refusals = Promise.all(takeBoth(a).map(codeOf))
+  const [consumer] = await Promise.all(takeBoth(b))
+  assert.equal(await refusals, ['NoMajority', 'NoMajority'])
+  world.network.setCut(() => false)
+  await world.sleep(30_000)
+  assert.not(consumer.isCancelled)
+})
 
 story(
   'the consumer of a program keeps a queue, and its messages get the time to live',

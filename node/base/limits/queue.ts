@@ -176,8 +176,8 @@ export const queueLimits = {
   /** How often to look for the inbox topics of absent peers. An inbox that two consecutive sweeps find is deleted. */
   temporarySweepMs: 600 * second,
   /**
-   * How long a peer waits for the claim on a queue name before it continues without the claim, and how long it holds
-   * the claim.
+   * How long a peer waits for the claim on a queue name before it checks that it reaches a majority, and how long it
+   * holds the claim.
    */
   nameRaceMs: 5 * second,
   nameHeldMs: 5 * second,

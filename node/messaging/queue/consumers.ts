@@ -4,7 +4,7 @@
  * consumers and the single active consumer.
  */
 import { GrapevineError } from '../../base/errors.ts'
-import { operatingErrors } from '../../base/tasks.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Seat } from '../group/delivery/consumer.ts'
 import { queueGroup } from '../group/settings.ts'
@@ -148,6 +148,7 @@ export class Consumers {
     this.#acquiring.add(queue)
     this.sole
       .acquire(queue)
+      .catch(expecting('NoMajority'))
       .finally(() => this.#acquiring.delete(queue))
       .then((isOurs) => (isOurs ? this.#activateFirst(queue) : this.#advance(queue)))
       .catch(this.#options.registry.tasks.reporting('activate a consumer', operatingErrors))

@@ -2,9 +2,6 @@
  * Picks one winner when several peers want the same name at the same time. The peers compete for a cluster-wide claim
  * on the name. The winner writes a registry entry, and keeps the claim briefly so that the entry can reach the other
  * peers. From then on, the entry says who owns the name.
- *
- * A claim needs a majority of the cluster's members. Without a majority, every peer proceeds as if it had won. When the
- * peers reconnect, the newest registry entry wins.
  */
 
 import { limits } from '../../base/limits.ts'
@@ -13,10 +10,12 @@ import { operatingErrors } from '../../base/tasks.ts'
 import { sha256 } from '../../base/wire/bytes.ts'
 import type { Claims } from '../../cluster/claim/claims.ts'
 import type { Members } from '../../cluster/members/members.ts'
+import type { View } from '../../cluster/registry/view.ts'
 
 export interface NameRaceOptions {
   claims: Claims
   members: Members
+  view: Pick<View, 'isStrict' | 'barrier'>
   clock: Clock
 }
 
@@ -45,26 +44,24 @@ export class NameRace {
    * - If this peer wins, the caller must write the entry. The result is a function that releases the claim. If that
    *   function is not called, the claim is released after `limits.nameHeldMs`.
    * - If the callback `isTaken` reports that the name is already in use, the result is undefined.
-   * - If this peer closes, the call rejects with `PeerClosed`.
+   * - The call can reject with `NoMajority` or `PeerClosed`.
    */
   async enter(entry: string, isTaken: () => boolean): Promise<(() => void) | undefined> {
-    const { claims, members } = this.#options
+    const { claims, members, view } = this.#options
     const name = `entry/${Buffer.from(sha256(Buffer.from(entry))).toString('base64url')}`
     for (let pauseMs = lookMs; !isTaken(); pauseMs = Math.min(pauseFactor * pauseMs, pauseMsMax)) {
-      const known = members.known()
-      const present = known.filter(({ isPresent }) => isPresent).length
-      if (known.length <= 1 || 2 * present <= known.length) return () => undefined
+      if (!view.isStrict && members.known().length <= 1) return () => undefined
       const result = await claims.claim(name, {
         value: '',
         leaseMs: 2 * limits.nameHeldMs,
         timeoutMs: limits.nameRaceMs,
       })
-      if (result.outcome === 'lost') await this.#pause(pauseMs, isTaken)
-      else {
-        const release = result.outcome === 'won' ? this.#holdBriefly(result.release) : () => undefined
+      if (result.outcome === 'won') {
+        const release = this.#holdBriefly(result.release)
         if (!isTaken()) return release
         release()
-      }
+      } else if (result.outcome === 'lost') await this.#pause(pauseMs, isTaken)
+      else await view.barrier()
     }
     return undefined
   }

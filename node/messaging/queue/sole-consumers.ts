@@ -12,8 +12,8 @@ import type { RuleKeepingOptions } from './rule-keeping.ts'
 
 export interface SoleConsumersOptions extends Pick<RuleKeepingOptions, 'me' | 'registry' | 'race' | 'isHere' | 'tell'> {
   /**
-   * Called when this peer loses the queue. That happens if another peer also acquired the queue during a network
-   * partition, and that peer's registry entry wins.
+   * Called when this peer loses the queue. That happens if the majority has given the queue to another peer while this
+   * peer was cut off.
    */
   onLost(queue: TopicName): void
   onFree(queue: TopicName): void

@@ -157,7 +157,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     registryFetched,
   })
   onClose(() => routing.autoDeletion.close())
-  const race = new NameRace({ claims, members, clock: host.clock })
+  const race = new NameRace({ claims, members, view, clock: host.clock })
   onClose(() => race.close())
   const bindings = routing.temporary
   const temporary = new TemporaryQueues({
