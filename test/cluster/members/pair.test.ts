@@ -146,6 +146,16 @@ test('a log that asks for one replica confirms only with a second disk', () =>
     assert.is((await b.log('events').append('second')).offset, 1)
   }))
 
+test('of three members, one that is cut off confirms nothing, so nothing confirmed dies with it', () =>
+  withPair(3, async (world, a, _, c) => {
+    await world.partition([c])
+    await world.sleep(120_000)
+    await assertWaits(c)
+    await write(a, 'after')
+    await c.crash()
+    await assertHas(a, ['before', 'after'])
+  }))
+
 test('of three members, the last one running confirms nothing, even after orderly stops', () =>
   withPair(3, async (_, a, b, c) => {
     await b.close()
