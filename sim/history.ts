@@ -142,8 +142,6 @@ export class History {
   readonly peerNotes: PeerNote[] = []
   readonly faults: FaultNote[] = []
   readonly reported: ReportedEvent[] = []
-  /** @deprecated Use `reported`, which is the same list. Release a641435 used this name. */
-  readonly told = this.reported
   readonly groups: GroupHistory
   readonly requests: RequestHistory
   readonly deletions: DeletionHistory

@@ -60,8 +60,6 @@ export interface Evidence {
   plan: Plan
   history: History
   views: Map<string, PeerView>
-  /** @deprecated Use `views`, which is the same map. Release a641435 used this name. */
-  sights: Map<string, PeerView>
   files: Map<string, ReadonlySet<string>>
   peakInFlight: number
 }
@@ -72,7 +70,7 @@ export type Recorded = Pick<Evidence, 'plan' | 'history'>
 /** Creates the empty evidence with which a run starts. */
 export function emptyEvidence(plan: Plan, history: History): Evidence {
   const views = new Map<string, PeerView>()
-  return { plan, history, views, sights: views, files: new Map(), peakInFlight: 0 }
+  return { plan, history, views, files: new Map(), peakInFlight: 0 }
 }
 
 export interface Judge {

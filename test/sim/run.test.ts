@@ -57,18 +57,6 @@ for (const [at, kind] of (['queue', 'fifo', 'request'] as const).entries())
   )
 
 test(
-  'programs of the first release find the evidence under its old names',
-  async () => {
-    const seen: unknown[] = []
-    await runPlan(drawPlan(1, { peers: 3, seconds: 5, faults: 'none' }), {
-      onEvidence: ({ sights, history }) => seen.push(sights.size, history.told.length > 0),
-    })
-    assert.equal(seen, [3, true])
-  },
-  patient,
-)
-
-test(
   'the same seed gives the same trace, in this process, again in it, and in another',
   async () => {
     const wish = { peers: 4, seconds: 10 }

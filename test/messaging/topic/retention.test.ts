@@ -14,6 +14,7 @@ function retentionOver(logs) {
     rule: { maxBytes: 1 },
     settings,
     isSpared: () => false,
+    unsent: { keepFrom: () => Number.POSITIVE_INFINITY },
     logs: () => logs.values(),
     clock: handClock(),
   } as never)

@@ -37,6 +37,12 @@ async function open(name: string, { dir, use }: TestTools): Promise<void> {
     ids,
   )
   for (const peer of peers) await until(async () => (await peer.friends()).length === ids.length - 1, 60_000)
+  // Dozens of logs elect their leaders at once, and an append to a log without a leader fails.
+  for (const peer of peers)
+    for (const { name } of await peer.logs()) {
+      const isLed = async () => (await peer.log(name).status()).state.every(({ leader }) => leader)
+      await until(isLed, 60_000, `log ${name} has its leaders`)
+    }
   const startSite = async (invite: string) =>
     use(await createPeer({ data: dir(), discover: false, listen: [], link: [invite] }))
   // The last peer reads what the first peer has held.
