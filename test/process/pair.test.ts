@@ -2,7 +2,6 @@
 import { Kafka, logLevel } from 'kafkajs'
 import * as assert from 'uvu/assert'
 import { Neighbourhood, ok } from '../helper/process.ts'
-import { refusal } from '../helper/refusal.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('process')
@@ -51,7 +50,7 @@ test(
     const { all, pair } = await pairOf(tools, ['--serve', 'kafka=127.0.0.1:0'])
     const [{ leader: id }] = (await pair[0].client.log('ledger').status()).state
     const [leader, other] = pair[0].id === id ? pair : pair.toReversed()
-    const { endpoint } = (await leader.status()).serves[0]
+    const { endpoint } = (await leader.status()).serves.find(({ protocol }) => protocol === 'kafka')
     const options = { brokers: [endpoint.replace(/.*\//, '')], logLevel: logLevel.NOTHING, retry: { retries: 0 } }
     const producer = new Kafka(options).producer()
     tools.use(() => producer.disconnect())
@@ -59,7 +58,7 @@ test(
     const send = (value) => producer.send({ topic: 'ledger', acks: -1, timeout: 10_000, messages: [{ value }] })
     await send('1')
     process.kill(other.pid, 'SIGSTOP')
-    await refusal(send('2'))
+    assert.instance(await send('2').catch((error) => error), Error)
     await Promise.all([leader.kill(), other.kill()])
     const survivor = await all.up(other.name)
     await ok(survivor.run(['peer', 'delete', leader.name, '--force']))

@@ -6,8 +6,8 @@ import type { Push, PushOptions, PushStatus } from './push.ts'
 import type { Message, Receipt } from './topic.ts'
 
 /**
- * A `classic` queue has no leader, and stays available on both sides of a network partition. A queue on a `log` has one
- * order and exact counts, and confirms and delivers only with a majority of its three replicas.
+ * A `classic` queue has no leader, and delivers on both sides of a network partition. A queue on a `log` has one order
+ * and exact counts, and delivers only with a majority of its three replicas.
  */
 export type QueueEngineName = 'classic' | 'log'
 

@@ -213,7 +213,9 @@ export class Caller implements Permit {
 
   requireTopic(given: unknown): void {
     if (this.#user === undefined || this.#charges === undefined) return
-    const [{ broker }, { reserved }, stored] = [this.#user, this.#charges, this.#text(given)]
+    const { broker } = this.#user
+    const { reserved } = this.#charges
+    const stored = this.#text(given)
     if (isTopicName(stored) && !reserved.has(stored) && broker.isNewTopic(stored))
       reserved.set(stored, broker.reserveQueue(stored))
   }

@@ -27,9 +27,11 @@ export function takeOver(heir: FilterStart, deleted: FilterStart): void {
 
 /** Whether some subject matches both filters. A subject is a filter that matches only itself. */
 function overlap(one: string, other: string): boolean {
-  const [ones, others] = [one.split('/'), other.split('/')]
+  const ones = one.split('/')
+  const others = other.split('/')
   for (let at = 0; at < Math.max(ones.length, others.length); at++) {
-    const [a, b] = [ones[at], others[at]]
+    const a = ones[at]
+    const b = others[at]
     if (a === '#' || b === '#') return true
     if (a === undefined || b === undefined || (a !== b && a !== '+' && b !== '+')) return false
   }

@@ -1,6 +1,6 @@
 /**
  * Decides which connection in the cluster owns each client id of a namespace, and hands sessions from one owner to the
- * next. In a network partition, each side can give an id an owner. The later claim wins when the sides meet.
+ * next. The majority can take an id from an owner that is cut off. The later claim wins when the sides meet.
  */
 import { z } from 'zod'
 import { within } from '../../base/async.ts'
