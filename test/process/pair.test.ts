@@ -61,7 +61,7 @@ test(
     assert.instance(await send('2').catch((error) => error), Error)
     await Promise.all([leader.kill(), other.kill()])
     const survivor = await all.up(other.name)
-    await ok(survivor.run(['peer', 'delete', leader.name, '--force']))
+    await ok(survivor.run(['peer', 'delete', leader.id, '--force']))
     assert.is((await valuesIn(survivor))[0], 1)
   },
   slow,

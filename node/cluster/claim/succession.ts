@@ -31,7 +31,7 @@ export class Succession {
   #round = 0
   /** The peers that failed to store the table of names in the last attempt. The next attempt skips them. */
   #unfit: readonly PeerId[] = []
-  /** The electors of the first council that were silent for a whole attempt. The next attempt does not wait for them. */
+  /** The first council's electors that were silent for a whole attempt. The next attempt does not wait for them. */
   #silent: readonly string[] = []
   /** The peers that did not respond in the last attempt. */
   missing: readonly string[] = []
