@@ -34,7 +34,10 @@ export const peer: Noun = {
       define: (command) =>
         command
           .argument('<peer>', peerArgument)
-          .option('--force', 'remove a peer that is not running, even without a majority. Says first what may be lost, and recovers the logs that need it')
+          .option(
+            '--force',
+            'remove a peer that is not running, even without a majority. Says first what may be lost, and recovers the logs that need it',
+          )
           .option('--timeout <duration>', 'how long to wait for the data to move (default: 1h)', period)
           .action(remove),
     },

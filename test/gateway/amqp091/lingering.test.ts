@@ -93,7 +93,9 @@ for (const type of ['quorum', 'classic']) {
 
   test(`a request that follows an acknowledgement has it written at once (${type})`, () =>
     withWorker(type, async (tools) => {
-      const { time } = tools.world
+      const { time, network } = tools.world
+      // Drawn delays alone can add up to the time for which an acknowledgement lingers.
+      network.setQuality(() => ({ delayMs: 5, jitterMs: 0 }))
       tools.settle('basic.ack', 'one')
       tools.settle('basic.ack', 'two')
       await tools.world.sleep(1)
