@@ -201,7 +201,7 @@ export class View {
       return
     }
     // The barriers of a busy peer's messages keep its view fresh.
-    if (this.#freshUntil - now > this.#options.freshMs() - limits.viewFreshMs / 4) return
+    if (this.#freshUntil - now > this.#options.freshMs() - limits.viewFreshMs / 2) return
     this.#barrier.passed(this.#barrier.ticket('read'), 'read').catch((error) => {
       this.#clock.tasks.report('renew the view of the registry', error, operatingErrors)
       if (this.#isClosed || this.#isLost || this.#clock.now() < this.#freshUntil) return
