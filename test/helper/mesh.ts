@@ -2,6 +2,7 @@
 import { pino } from 'pino'
 import type { Ports } from '../../node/base/ports.ts'
 import type { Message, Peer, PeerEvent, Subscription } from '../../node/base/types.ts'
+import { accountSecret, newSecret } from '../../node/cluster/secret/account.ts'
 import { createPeer, type PeerOptions } from '../../node/index.ts'
 import { systemClock, systemRandom } from '../../node/network/host/system.ts'
 import { systemNetwork } from '../../node/network/host/system-network.ts'
@@ -19,6 +20,11 @@ export async function peerOf(use: Use, options: PeerOptions = {}): Promise<Peer>
   return use(await createPeer({ discover: false, ...options }))
 }
 
+/** The secret of the peers that `peerOf` starts. */
+export function defaultSecret(): Promise<string | undefined> {
+  return accountSecret(systemRandom, newSecret(systemRandom))
+}
+
 /** One peer on ports of the test's own choice. */
 export async function peerOn(use: Use, ports: Partial<Ports>, options: PeerOptions = {}): Promise<Peer> {
   const all: Ports = {
@@ -30,9 +36,8 @@ export async function peerOn(use: Use, ports: Partial<Ports>, options: PeerOptio
     log: pino({ level: 'silent' }),
     ...ports,
   }
-  return use(
-    await startPeer({ options: checkPeerOptions({ discover: false, ...options }), ports: all, discovery: () => [] }),
-  )
+  const checked = checkPeerOptions({ discover: false, ...options }, await defaultSecret())
+  return use(await startPeer({ options: checked, ports: all, discovery: () => [] }))
 }
 
 /** So many peers that all join the first; resolves when each has a friend. */

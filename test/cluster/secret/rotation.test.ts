@@ -177,7 +177,7 @@ test('an invite admits any number of peers until it expires, but no directory of
 })
 
 test('wrong calls and incomplete secrets are refused', async ({ use }) => {
-  const [open, peer] = [await peerOf(use), await peerOf(use, { mesh })]
+  const [open, peer] = [await peerOf(use, { open: true }), await peerOf(use, { mesh })]
   assert.is(await reasonOf(open.secret.rotate()), 'RotationRefused open')
   assert.is(await reasonOf(open.secret.invite()), 'InviteRefused open')
   for (const options of [{ without: ['nobody'] }, { without: [peer.id] }, { except: [] }])

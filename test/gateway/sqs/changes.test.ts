@@ -6,7 +6,6 @@ import { openSqs } from '../../../node/streams.ts'
 import { simulate } from '../../../sim/index.ts'
 import { SqsClient } from '../../../sim/workload/gateway/sqs-client.ts'
 import { Rng } from '../../../sim/world/random.ts'
-import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { range, takeAll, valuesOf } from '../../messaging/queue/engines.ts'
 
@@ -77,7 +76,7 @@ test('a raised retention period saves the waiting messages, but not beyond their
     // This peer has missed the change, and must expire nothing while it is cut off.
     await world.partition([world.peers[0]])
     await restart(0)
-    assert.match((await refusal(receive(0, 'jobs'))).message, 'cannot reach a majority')
+    assert.match((await receive(0, 'jobs').catch((error) => error)).message, 'cannot reach a majority')
     await world.heal()
     await world.connected()
     await world.sleep(10 * second)

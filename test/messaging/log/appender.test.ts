@@ -1,5 +1,6 @@
 /** What a program is told while the leader of a partition is away. */
 import * as assert from 'uvu/assert'
+import { GrapevineError } from '../../../node/base/errors.ts'
 import { Appender } from '../../../node/messaging/log/access/appender.ts'
 import type { Append } from '../../../node/messaging/log/contract.ts'
 import { handClock } from '../../helper/clock.ts'
@@ -18,7 +19,7 @@ function appenderTo(leader: (append: Append) => boolean, roundTripMs = 0) {
     send: leader,
     isSending: () => false,
     roundTripMs: () => roundTripMs,
-    noMajority: () => noMajority('orders', 0, [], 3),
+    noMajority: () => new GrapevineError('NoMajority', 'no leader', { log: 'orders', partition: 0, missing: [] }),
   }
   const appender = new Appender({ ...parts, onCommitted: () => {} })
   const append = () => appender.append({ value: new Uint8Array(1) }, undefined, 30_000)

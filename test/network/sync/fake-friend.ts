@@ -6,7 +6,7 @@ import { type Batch, openHead, type SignedHead } from '../../../node/base/wire/h
 import { signingKeyOf } from '../../../node/base/wire/key.ts'
 import { type Link, links } from '../../../node/network/host/link.ts'
 import { FeedWriter } from '../../../node/storage/feed/writer.ts'
-import { addressesOf, friendly } from '../../helper/mesh.ts'
+import { addressesOf, defaultSecret, friendly } from '../../helper/mesh.ts'
 import { seal } from '../../helper/seal.ts'
 import type { TestTools } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -103,7 +103,7 @@ export class FakeFriend {
 
 export async function fakeFriendOf(use: TestTools['use'], peer: Peer, friends = 1): Promise<FakeFriend> {
   const seed = crypto.getRandomValues(new Uint8Array(32))
-  const it = use(await member({ mesh: '', seed, join: await addressesOf(peer) }))
+  const it = use(await member({ mesh: await defaultSecret(), seed, join: await addressesOf(peer) }))
   const fake = new FakeFriend(it.host, seed)
   use(
     links(it.host, '/grapevine/sync/1', {

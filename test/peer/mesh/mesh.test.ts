@@ -126,7 +126,7 @@ test('every peer sees the whole mesh: who is whose friend, and which way records
   }))
 
 test('of a record every peer tells which way it came, and members of groups how they stand with it', () =>
-  simulate({ peers: 5, seed: 6, network: { delayMs: 5 } }, async (world) => {
+  simulate({ peers: 5, seed: 6, network: { delayMs: 10 } }, async (world) => {
     const [first, second, third] = world.peers
     await world.connected()
     const worker = third.topic<number>('jobs').group('work', { from: 'earliest' })
