@@ -101,8 +101,8 @@ async function whileServing(
   act: (peer: PeerProcess) => { stop(): Promise<void>; readonly tries: number },
 ) {
   const here = new Neighbourhood(tools)
-  const peer = await here.up('peer', ['--carry', 'orders'])
-  const friend = await here.up('friend')
+  const peer = await here.up('peer', ['--open', '--carry', 'orders'])
+  const friend = await here.up('friend', ['--open'])
   await friend.event('friend-joined')
   const orders = friend.client.topic<number>('orders')
   await orders.publish(0, { confirm: 1 })
@@ -137,7 +137,7 @@ async function whileServing(
   assert.ok(tries > attackMs / 1_000, `${tries} tries`)
 
   // And newcomers are let in as before.
-  const late = await here.up('late', ['--no-discovery', '--join', peer.addresses[0] ?? ''])
+  const late = await here.up('late', ['--open', '--no-discovery', '--join', peer.addresses[0] ?? ''])
   await late.event('friend-joined', 20_000)
   const read = await ok(
     late.run(['sub', 'orders', '--from', 'earliest', '--count', `${published}`, '--timeout', '20s']),
