@@ -138,7 +138,7 @@ for (const [name, hex] of Object.entries(unknown)) {
   test(`${name} that a later version adds to a card is signed and read over`, () => {
     const draft = { addresses: ['/ip4/127.0.0.1/tcp/1'], topics: [topic], role: 'peer', version: '9' } as const
     const { card, bytes } = signCard(
-      { ...draft, addresses: [...draft.addresses], topics: [topic], issued: 5, ttlMs: 9 },
+      { ...draft, addresses: [...draft.addresses], topics: [topic], storage: 'disk', issued: 5, ttlMs: 9 },
       key,
     )
     const plain = new MessageReader(bytes).bytes(1)
