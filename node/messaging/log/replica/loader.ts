@@ -115,14 +115,14 @@ export class Loader {
    * Rebuilds the state from disk. Called when a forced recovery has discarded records that this replica had already
    * committed.
    */
-  async #rewind({ offset }: Opening): Promise<void> {
+  async #rewind(recovery: Opening): Promise<void> {
     const { chain } = this.stored
     this.#events.onRewind()
     await this.bases.idle()
-    await this.#options.beforeRewind?.(offset).catch(this.#events.onFailed)
+    await this.#options.beforeRewind?.(chain.forkOf(recovery)).catch(this.#events.onFailed)
     if (chain.voidedBy(chain.base) !== undefined) await this.bases.clear()
     this.stored = this.#storedFrom(await this.bases.load())
-    this.rewinds.push(offset)
+    this.rewinds.push(recovery.offset)
     this.#isStale = true
     this.#options.onChange()
   }

@@ -222,6 +222,16 @@ export class Chain {
   }
 
   /**
+   * Returns the first offset at which the committed log may differ from the log that this feed continues. That can be
+   * before the feed, because a recovery keeps batches that another leader has replaced.
+   */
+  forkOf(opening: Opening | undefined): number {
+    if (opening === undefined) return 0
+    const common = this.#stretches.find(({ term }) => term === opening.after.term)
+    return common === undefined ? this.forkOf(this.opening(opening.after.term)) : Math.min(common.end, opening.offset)
+  }
+
+  /**
    * Whether a later leader has continued the log from a batch before `position`. A committed batch is discarded only by
    * a forced recovery, or if all voters have lost the batch.
    */
