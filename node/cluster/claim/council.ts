@@ -229,9 +229,11 @@ export class CouncilKeeper {
   }
 
   #tick(): void {
-    const { me, random } = this.#options
+    const { me, members, random } = this.#options
     const arbiter = this.#arbiter
     arbiter.elapse(limits.claimTickMs)
+    // A third member ends the pair, and the partner then counts again.
+    if (members.aloneMember === me) this.convene()
     const seat = this.council.arbiters.indexOf(me)
     if (seat < 0 || this.#electing !== undefined) return
     const isDue = !arbiter.hasTable || arbiter.isSealed || this.#isOutdated() || this.#hasManyReleased()

@@ -253,6 +253,11 @@ export class Members {
     return (this.#absences.get(peer) ?? this.#beginAbsence(peer, false)).ms
   }
 
+  /** Ends the wait for an absent member in memory, because another member knows that it is lost. */
+  giveUp(peer: PeerId): void {
+    if (this.cardOf(peer) === undefined) this.#beginAbsence(peer, false).ms = limits.memberAbsentMs + 1
+  }
+
   /**
    * Whether the peer's state is permanently gone. That is the case if the peer was removed. A peer without a disk is
    * also lost once it is known to be down, or has been absent for too long.

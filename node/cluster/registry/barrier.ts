@@ -193,6 +193,8 @@ export class Barrier {
     const { exchange } = this.#options
     if (message.has(10)) {
       const round = message.int(10)
+      // A new peer cannot tell that the arbiters were lost before it started.
+      this.#options.arbiters().convene()
       this.#answer(message.bool(11) ? 'write' : 'read', (seat, isStored) => {
         exchange.flush()
         const answer = new MessageWriter().int(12, round).text(13, seat?.council ?? '')

@@ -77,6 +77,42 @@ for (const [count, cut] of [
       patient,
     )
 
+for (const cut of [0, 1, 2])
+  test(
+    `records that peer ${cut} took but never confirmed displace none that the others confirmed during the cut`,
+    () =>
+      withMemory(3, async (world) => {
+        const lone = world.peers[cut]
+        const other = world.peers[(cut + 1) % 3]
+        await world.partition([lone])
+        const unconfirmed = assertWaits(lone)
+        await world.sleep(10_000)
+        await write(other, 'first')
+        await unconfirmed
+        await world.sleep(90_000)
+        await Promise.all([write(lone, 'left'), write(other, 'right')])
+        await world.heal()
+        await world.connected({ withinMs: 600_000 })
+        await world.sleep(90_000)
+        await assertHas(other, ['before', 'first', 'left', 'right'])
+      }),
+    patient,
+  )
+
+for (const victim of [0, 1])
+  test(`a new peer does not wait for peer ${victim}, which was killed on its machine before it started`, () =>
+    withMemory(
+      2,
+      async (world) => {
+        await world.peers[victim].crash()
+        await world.peers[1 - victim].queue('classic').send('alone')
+        const late = await world.addPeer({ ephemeral: true, machine: 'laptop' })
+        await write(late, 'after')
+        await assertHas(late, ['before', 'after'])
+      },
+      { machine: 'laptop' },
+    ))
+
 test('a peer that has met a disk never confirms into memory', () =>
   simulate({ peers: [{}, { ephemeral: true }, { ephemeral: true }] }, async (world) => {
     const [server, app] = world.peers

@@ -92,6 +92,19 @@ test('a returning leader confirms nothing alone when it learns that its partner 
   assert.equal(violations, [])
 })
 
+for (const victim of [0, 1])
+  test(`a new member confirms with the one that went on alone after the death of peer ${victim}`, () =>
+    withPair(laptop, async (world) => {
+      const survivor = world.peers[1 - victim]
+      await world.peers[victim].crash()
+      await survivor.queue('classic').send('alone')
+      await world.sleep(10_000)
+      const heir = await world.addPeer(laptop[0])
+      await write(heir, 'after')
+      await write(survivor, 'last')
+      await assertHas(heir, ['before', 'after', 'last'])
+    }))
+
 test('meeting again ends the right to go on alone', () =>
   withPair(laptop, async (world, a, b) => {
     await b.crash()

@@ -4,7 +4,7 @@
  */
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
-import type { TopicName } from '../../../base/types.ts'
+import type { PeerId, TopicName } from '../../../base/types.ts'
 import { topicsOf } from '../catalog/entries.ts'
 import type { Partition } from '../replica/partition.ts'
 import { isMajority } from './majority.ts'
@@ -13,10 +13,10 @@ import { peerOf, type ReplicaId } from './replica-id.ts'
 
 export class Orphans {
   readonly #options: RecoveryOptions
-  readonly #recover: (topic: TopicName) => Promise<unknown>
+  readonly #recover: (topic: TopicName, lost: PeerId[]) => Promise<unknown>
   readonly #running = new Set<TopicName>()
 
-  constructor(options: RecoveryOptions, recover: (topic: TopicName) => Promise<unknown>) {
+  constructor(options: RecoveryOptions, recover: (topic: TopicName, lost: PeerId[]) => Promise<unknown>) {
     this.#options = options
     this.#recover = recover
   }
@@ -49,7 +49,9 @@ export class Orphans {
     const { tasks } = this.#options.clock
     if (this.#running.has(topic) || !this.#isOrphan(partition)) return
     this.#running.add(topic)
-    const recovering = this.#recover(topic).then(() => tasks.sleep(limits.logTickMs))
+    const { members } = this.#options
+    const lost = members.disks.exist ? [] : partition.electors.map(peerOf).filter((peer) => members.isGone(peer))
+    const recovering = this.#recover(topic, lost).then(() => tasks.sleep(limits.logTickMs))
     tasks.run(
       'recover a log',
       recovering.finally(() => this.#running.delete(topic)),

@@ -46,9 +46,10 @@ type Outcome = z.infer<typeof outcome>
 const mode = z.enum(['force', 'dry-run', 'orphan'])
 type Mode = z.infer<typeof mode>
 
-const recoverCalls: Subject<{ topic: string; mode: Mode }, Outcome> = {
+const recoverCalls: Subject<{ topic: string; mode: Mode; lost: string[] }, Outcome> = {
   name: 'recover',
-  request: z.object({ topic: z.string(), mode }),
+  // `lost` has the voters in memory that the caller knows to be lost. A newer peer has not seen them end.
+  request: z.object({ topic: z.string(), mode, lost: z.array(z.string()) }),
   answer: outcome,
 }
 /** The number of partitions that are recovered concurrently. */
@@ -63,10 +64,12 @@ export class Recovery {
 
   constructor(options: RecoveryOptions) {
     this.#options = options
-    this.orphans = new Orphans(options, (topic) => this.#ask(this.#recovererOf(topic), topic, 'orphan'))
-    options.calls.serve(recoverCalls, (request) =>
-      this.#recoverHere(request.topic as TopicName, request.mode).catch((error: Error) => ({ failure: error.message })),
-    )
+    this.orphans = new Orphans(options, (topic, lost) => this.#ask(this.#recovererOf(topic), topic, 'orphan', lost))
+    options.calls.serve(recoverCalls, (request) => {
+      for (const peer of request.lost) options.members.giveUp(peer as PeerId)
+      const recovering = this.#recoverHere(request.topic as TopicName, request.mode)
+      return recovering.catch((error: Error) => ({ failure: error.message }))
+    })
   }
 
   /**
@@ -111,9 +114,9 @@ export class Recovery {
     return presence.ranked(topic, peers)[0] ?? me
   }
 
-  #ask(peer: PeerId, topic: TopicName, mode: Mode): Promise<Outcome | undefined> {
+  #ask(peer: PeerId, topic: TopicName, mode: Mode, lost: PeerId[] = []): Promise<Outcome | undefined> {
     const { calls, clock } = this.#options
-    return within(clock, limits.logRecoverMs, (signal) => calls.call(peer, recoverCalls, { topic, mode }, signal))
+    return within(clock, limits.logRecoverMs, (signal) => calls.call(peer, recoverCalls, { topic, mode, lost }, signal))
   }
 
   /**
