@@ -22,6 +22,8 @@ export function connectionFindings({ status, mesh = [], at }: Facts): Finding[] 
     ...failing.map((join) => joinFinding(join, unreached)),
   ]
   if (status.friends > 0 || found.length > 0) return found
+  // A member that waits for other members needs those, and no new peer.
+  if (status.waiting !== undefined && status.joins.length === 0) return []
   const joinsRemote = status.joins.some(({ address }) => !isLoopback(address))
   if (mesh.length > 1 || !joinsRemote || !status.addresses.every(isLoopback)) return [aloneFinding(status)]
   return [

@@ -212,7 +212,7 @@ export function findPeer<M extends Pick<Member, 'id' | 'name'> & { state: string
   if (member === undefined)
     throw invalidOption(
       option,
-      `is ${JSON.stringify(name)}, which is not a member of this cluster: \`grapevine peer list\` shows the members`,
+      `is ${JSON.stringify(name)}, which is not a member of this cluster: \`grapevine peer list\` shows the members, and --data or --api selects a peer of another cluster`,
     )
   if (more.length === 0) return member
   const ids = [member, ...more].map(({ id, state }) => `${id.slice(-6)} (${state})`).join(', ')
