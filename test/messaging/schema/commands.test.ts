@@ -17,7 +17,7 @@ const printed = async (peer: PeerProcess, line: string) => (await ok(peer.run(li
 test(
   'the commands manage schemas of all formats, and print records with them',
   async (tools) => {
-    const peer = await new Neighbourhood(tools).up('only', ['--no-discovery'])
+    const peer = await new Neighbourhood(tools).up('only', ['--no-discovery', '--no-strict'])
     const folder = tools.dir()
     const texts = {
       avro: order(),
@@ -102,9 +102,9 @@ test(
       (await survivor.client.shortfalls()).some(({ name, has }) => name[0] === '$' && has === 1)
     await until(isStuck, 60_000, 'the schema log has lost its majority')
     const schemas = survivor.client.schemas()
-    assert.equal(await schemas.register('orders-value', avro()), added)
+    assert.is((await refusal(schemas.register('orders-value', avro()))).code, 'NoMajority')
     await survivor.client.topic('orders').publish({ id: 1 }, { confirm: 0 })
-    for (const { id } of (await survivor.client.peers()).slice(1)) await printed(survivor, `peer delete ${id} --force`)
+    for (const { id } of peers.slice(1)) await printed(survivor, `peer delete ${id} --force`)
     const { version, id } = await schemas.register('orders-value', avro({ name: 'n', type: 'int', default: 0 }))
     assert.ok(version === 2 && id > 1_000_000, 'the ids that the lost peers may have given out are skipped')
     assert.is((await schemas.register('other-value', avro({ name: 'm', type: 'int' }))).id, id + 1)
