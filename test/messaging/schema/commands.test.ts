@@ -83,7 +83,7 @@ test(
     const metadata = { properties: { owner: 'shop' } }
     const added = await peers[0].client.schemas().register('orders-value', { ...avro(), metadata })
     assert.equal(added.metadata, metadata)
-    await peers[1].client.schemas().setRequired('orders', true)
+    await printed(peers[1], 'schema require orders --json-values accept')
     const hasVoters = async () => {
       const [{ voters }] = (await peers[0].client.log('$schemas.log').status()).state
       return voters.filter(({ isThere }) => isThere).length === 3
