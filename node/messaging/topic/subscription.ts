@@ -57,6 +57,8 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
   #readTime = 0
   /** For each feed of which records were delivered, the index after the latest batch that was read. */
   #feedEnds: Map<FeedId, number> | undefined
+  /** The end of the log at the first read. Gaps before it are no news, and would fail every new subscription. */
+  #firstEnd: number | undefined
   #hasMarkedEnd = false
   /**
    * The batch that is partly delivered. It bypasses the shared cache, which delays the reuse of its memory and makes a
@@ -253,9 +255,11 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
   /** A replica skips the batches that its friends have removed before it could fetch them. */
   #checkGap(source: ReadSource, { feed, fields }: SignedHead): void {
     const end = this.#feedEnds?.get(feed)
+    this.#firstEnd ??= source.log.endOffset
     if (end !== undefined) {
       this.#feedEnds?.set(feed, Math.max(end, fields.firstIndex + fields.count))
-      if (end < fields.firstIndex && source.log.isWhole && source.mayHaveGaps?.() === false) this.#onOvertaken(source)
+      const isNewGap = end < fields.firstIndex && this.#offset > this.#firstEnd
+      if (isNewGap && source.log.isWhole && source.mayHaveGaps?.() === false) this.#onOvertaken(source)
     }
     this.#readTime = fields.time
   }

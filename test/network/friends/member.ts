@@ -49,6 +49,7 @@ export async function member(options: MemberOptions = {}): Promise<Member> {
   const cards = new Presence({
     key,
     role: options.role ?? 'peer',
+    storage: 'memory',
     version: '0',
     clock,
     random: ports.random,

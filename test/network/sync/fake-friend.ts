@@ -77,7 +77,10 @@ export class FakeFriend {
   /** Publishes data over gossipsub. */
   async gossip(data: Uint8Array): Promise<void> {
     const { pubsub } = this.host.libp2p.services
-    const name = createHash('sha256').update(`grapevine topic 1\n\n${topic}`).digest('base64url').slice(0, 22)
+    const name = createHash('sha256')
+      .update(`grapevine topic 1\n${await defaultSecret()}\n${topic}`)
+      .digest('base64url')
+      .slice(0, 22)
     this.host.gossipTopics.add(name)
     pubsub.subscribe(name)
     await until(() => pubsub.getSubscribers(name).length > 0, 3000, 'a subscriber')
