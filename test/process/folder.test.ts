@@ -5,6 +5,7 @@ import { basename, dirname, join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { linesOf, Neighbourhood, ok, type PeerProcess } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
+import { until } from '../helper/until.ts'
 
 const test = suite('process')
 const alone = ['--no-discovery']
@@ -30,10 +31,12 @@ test(
     assert.match(stderr, /shop was used with a cluster secret, and now with none.*GRAPEVINE_MESH.*--change-mesh/)
     assert.equal(await stranger.client.topics(), [])
 
+    // The waiting subscriber's empty topic does not make a separate cluster of its peer.
+    const reading = stranger.run(['sub', 'orders', '--from', 'earliest', '--count', '1', '--timeout', '60s'])
+    await until(async () => (await stranger.client.topics()).length === 1, 20_000)
     const moved = await here.up('shop', ['--change-mesh'])
     assert.is(moved.events[0]?.mesh, 'account')
-    const read = ['sub', 'orders', '--from', 'earliest', '--count', '1', '--timeout', '20s']
-    assert.equal(linesOf((await ok(stranger.run(read))).stdout), ['one'])
+    assert.equal(linesOf((await ok(reading)).stdout), ['one'])
   },
   { deadlineMs: 120_000 },
 )
