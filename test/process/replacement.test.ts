@@ -143,7 +143,7 @@ test(
     await b.kill()
     await until(async () => (await a.client.shortfalls()).some(({ kind, has }) => kind === 'log' && has === 1), 30_000)
     const refused = await a.run(['peer', 'delete', 'b'])
-    assert.equal([refused.code, /log accounts.*log recover/.test(refused.stderr)], [1, true])
+    assert.equal([refused.code, /log accounts.*force the removal/.test(refused.stderr)], [1, true])
     const unasked = await a.run(['log', 'recover', 'accounts'])
     assert.equal([unasked.code, /continues at offset 1, and loses .* give --yes/.test(unasked.stderr)], [2, true])
     await ok(a.run(['log', 'recover', '--yes']))

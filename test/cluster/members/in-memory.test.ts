@@ -1,7 +1,7 @@
 /** A cluster without disks cannot wait for a restart, so its survivors go on from their copies. */
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { simulate } from '../../../sim/index.ts'
+import { drawPlan, runPlan, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
 import { assertHas, assertWaits, setUp, write } from './writes.ts'
 
@@ -112,6 +112,14 @@ for (const victim of [0, 1])
       },
       { machine: 'laptop' },
     ))
+
+test(
+  'a leader that has lost both other voters gets a new member to recover its partitions',
+  async () => {
+    assert.equal((await runPlan(drawPlan(69, { seconds: 20, workload: ['kafka'] }))).violations, [])
+  },
+  patient,
+)
 
 test('a peer that has met a disk never confirms into memory', () =>
   simulate({ peers: [{}, { ephemeral: true }, { ephemeral: true }] }, async (world) => {

@@ -22,19 +22,22 @@ export class Orphans {
   }
 
   /** This replica may be empty or outdated, so every peer that may have another replica must show its position. */
-  async mayRecover(partition: Partition): Promise<boolean> {
+  async mayRecover(partition: Partition, caller: PeerId): Promise<boolean> {
     const { me, members, presence, fetchFrom } = this.#options
-    if (!this.#isOrphan(partition)) return false
+    if (!this.#isOrphan(partition, caller)) return false
     const peers = new Set([...members.entries.peers(), ...presence.carriersOf(partition.topic)])
     const others = [...peers].filter((peer) => peer !== me && members.disks.counts(peer) && !members.isGone(peer))
     const fetched = await Promise.all(others.map((peer) => fetchFrom(peer, partition)))
-    return fetched.every(Boolean) && this.#isOrphan(partition)
+    return fetched.every(Boolean) && this.#isOrphan(partition, caller)
   }
 
-  /** Any absent member could know of later voters, so all remaining members must be here. */
-  #isOrphan({ leader, electors, voters }: Partition): boolean {
+  /**
+   * Any absent member could know of later voters, so all remaining members must be here. A leader without a majority
+   * still looks like a leader to the others, so it does not count if it asks for the recovery itself.
+   */
+  #isOrphan({ leader, electors, voters }: Partition, caller?: PeerId): boolean {
     const { members, damage, isThere } = this.#options
-    if (leader !== undefined || damage.lacksSettings) return false
+    if ((leader !== undefined && peerOf(leader) !== caller) || damage.lacksSettings) return false
     if (isMajority(electors, isThere) && (voters.length === 0 || isMajority(voters, isThere))) return false
     const missing = electors.filter((voter) => !isThere(voter))
     const isGone = (voter: ReplicaId) => members.isGone(peerOf(voter))

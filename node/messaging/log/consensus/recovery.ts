@@ -46,10 +46,10 @@ type Outcome = z.infer<typeof outcome>
 const mode = z.enum(['force', 'dry-run', 'orphan'])
 type Mode = z.infer<typeof mode>
 
-const recoverCalls: Subject<{ topic: string; mode: Mode; lost: string[] }, Outcome> = {
+const recoverCalls: Subject<{ topic: string; mode: Mode; caller: string; lost: string[] }, Outcome> = {
   name: 'recover',
   // `lost` has the voters in memory that the caller knows to be lost. A newer peer has not seen them end.
-  request: z.object({ topic: z.string(), mode, lost: z.array(z.string()) }),
+  request: z.object({ topic: z.string(), mode, caller: z.string(), lost: z.array(z.string()) }),
   answer: outcome,
 }
 /** The number of partitions that are recovered concurrently. */
@@ -67,7 +67,7 @@ export class Recovery {
     this.orphans = new Orphans(options, (topic, lost) => this.#ask(this.#recovererOf(topic), topic, 'orphan', lost))
     options.calls.serve(recoverCalls, (request) => {
       for (const peer of request.lost) options.members.giveUp(peer as PeerId)
-      const recovering = this.#recoverHere(request.topic as TopicName, request.mode)
+      const recovering = this.#recoverHere(request.topic as TopicName, request.mode, request.caller as PeerId)
       return recovering.catch((error: Error) => ({ failure: error.message }))
     })
   }
@@ -115,8 +115,9 @@ export class Recovery {
   }
 
   #ask(peer: PeerId, topic: TopicName, mode: Mode, lost: PeerId[] = []): Promise<Outcome | undefined> {
-    const { calls, clock } = this.#options
-    return within(clock, limits.logRecoverMs, (signal) => calls.call(peer, recoverCalls, { topic, mode, lost }, signal))
+    const { me, calls, clock } = this.#options
+    const request = { topic, mode, caller: me, lost }
+    return within(clock, limits.logRecoverMs, (signal) => calls.call(peer, recoverCalls, request, signal))
   }
 
   /**
@@ -195,7 +196,7 @@ export class Recovery {
     return (await Promise.all(others.map(isStuckOn))).every(Boolean)
   }
 
-  async #recoverHere(topic: TopicName, mode: Mode): Promise<Outcome> {
+  async #recoverHere(topic: TopicName, mode: Mode, caller: PeerId): Promise<Outcome> {
     const { open, isThere, friends, waits } = this.#options
     const partition = await open(topic)
     const late = { failure: 'other replicas did not send their records in time' }
@@ -211,7 +212,7 @@ export class Recovery {
       if (hasMajority()) await waits.until(isWorking, 2 * limits.logLeaseMs)
       if (!(await this.#fetchAll(partition))) return late
     }
-    if (mode === 'orphan' ? !(await this.orphans.mayRecover(partition)) : isWorking()) return {}
+    if (mode === 'orphan' ? !(await this.orphans.mayRecover(partition, caller)) : isWorking()) return {}
     const { chain } = partition.stored
     const stuck = { end: chain.endOf(chain.held), missing: missing().map(peerOf) }
     if (mode === 'dry-run') return { stuck }
