@@ -103,10 +103,6 @@ test('every command has help, with --json', () => {
       'bench',
       'sim',
       'completion',
-      'topics',
-      'groups',
-      'peers',
-      'users',
     ],
   )
   for (const command of actionsOf(grapevine())) {
