@@ -3,7 +3,7 @@
  * `test/cluster/members/pair-model.test.ts` checks them.
  */
 import { z } from 'zod'
-import { Serial, within } from '../../base/async.ts'
+import { Serial, waitAtMost, within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, StateDb, Timer } from '../../base/ports.ts'
 import { diskErrors, operatingErrors } from '../../base/tasks.ts'
@@ -24,6 +24,8 @@ export interface PairOptions {
   readonly random: Random
   isNeverAlone(): boolean
   isLinked(peer: PeerId): boolean
+  /** Undefined unless this peer has a friend, and may not know the members yet. */
+  firstFetch(): Promise<void> | undefined
   /** Resolves with true once this peer has everything that the partner had at the call. */
   fetchAll(partner: PeerId): Promise<boolean>
 }
@@ -45,6 +47,7 @@ const meetCalls: Subject<Greeting, Greeting | null> = {
   answer: greeting.nullable(),
 }
 const surrenderCalls: Subject<string, boolean> = { name: 'pair-surrender', request: z.string(), answer: z.boolean() }
+const syncedCalls: Subject<string, null> = { name: 'pair-synced', request: z.string(), answer: z.null() }
 
 export class Pair {
   readonly #options: PairOptions
@@ -61,6 +64,8 @@ export class Pair {
   #taking: Promise<void> | undefined
   #looking: Timer | undefined
   #isStopping = false
+  /** Whether the partner may still have to fetch from this peer. */
+  #isNeeded = true
 
   constructor(options: PairOptions) {
     this.#options = options
@@ -69,6 +74,10 @@ export class Pair {
     this.#inSyncWith = this.#aloneWithout
     options.calls.serve(meetCalls, (its) => this.#onMeet(its))
     options.calls.serve(surrenderCalls, (run) => this.#onSurrender(run))
+    options.calls.serve(syncedCalls, (run) => {
+      if (run === this.#met?.run) this.#isNeeded = false
+      return null
+    })
   }
 
   /** The other member, if the cluster has exactly two members with disks, and this peer is one of them. */
@@ -109,10 +118,20 @@ export class Pair {
         })
   }
 
+  /** Call this before other modules close, because a partner that has not caught up fetches from them. */
+  async closeIfNeeded(): Promise<void> {
+    const { members, clock, firstFetch } = this.#options
+    if (!this.#isNeeded || !members.entries.has(members.me)) return
+    const fetching = firstFetch()
+    if (fetching !== undefined) await waitAtMost(clock, limits.closingHandOverMs, fetching)
+    await this.close()
+  }
+
   /** Gives the right to the partner, unless this peer holds it (rule 4). */
   async close(): Promise<void> {
     const { calls, clock, isLinked } = this.#options
     const { partner } = this
+    if (this.#isStopping) return
     this.#isStopping = true
     this.#looking?.cancel()
     await this.#writes.idle
@@ -136,12 +155,16 @@ export class Pair {
     if (!(await fetchAll(partner)) || this.partner !== partner) return
     this.#inSyncWith = partner
     this.look()
+    const { run } = this.#greeting()
+    const telling = within(clock, limits.dialTimeoutMs, (signal) => calls.call(partner, syncedCalls, run, signal))
+    clock.tasks.run('tell the other member of the sync', telling, operatingErrors)
   }
 
   /** From the answer on, this peer confirms nothing that the partner lacks (rule 1). */
   async #onMeet(its: Greeting): Promise<Greeting | null> {
     if (its.peer !== this.partner) return null
     this.#note(its)
+    this.#isNeeded = true
     await this.#endRight()
     return this.#greeting()
   }
@@ -153,6 +176,8 @@ export class Pair {
 
   async #onSurrender(run: string): Promise<boolean> {
     // The partner stays until this answer, so that a peer which has just started can finish catching up.
+    await this.#syncing
+    this.look()
     await this.#syncing
     if (this.#met?.run !== run) return false
     this.#met.hasSurrendered = true

@@ -194,7 +194,8 @@ export class Barrier {
     if (message.has(10)) {
       const round = message.int(10)
       // A new peer cannot tell that the arbiters were lost before it started.
-      this.#options.arbiters().convene()
+      const arbiters = this.#options.arbiters()
+      if (arbiters.council.arbiters.length > 0) arbiters.convene()
       this.#answer(message.bool(11) ? 'write' : 'read', (seat, isStored) => {
         exchange.flush()
         const answer = new MessageWriter().int(12, round).text(13, seat?.council ?? '')

@@ -206,6 +206,7 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   onClose(() => forgetting.cancel())
   modules.subjectLogs.start()
   await modules.links.start()
+  onClose(() => modules.pair.closeIfNeeded())
 }
 
 async function discover(assembly: Assembly, modules: Modules): Promise<void> {

@@ -283,6 +283,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     random,
     isNeverAlone: () => secondDisk.isOn,
     isLinked: (peer) => friends.linkTo(peer)?.open === true,
+    firstFetch: () => (exchange.wasEverLevel || presence.size === 0 ? undefined : exchange.level()),
     fetchAll: async (partner) => {
       await view.inherit(partner, 'read')
       await later().membership.catchUp.fetchAll()

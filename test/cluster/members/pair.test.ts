@@ -105,6 +105,20 @@ for (const victim of [0, 1])
       await assertHas(heir, ['before', 'after', 'last'])
     }))
 
+for (const afterMs of [0, 50, 100, 200, 300, 600])
+  test(`a member that stops ${afterMs} ms after it has joined lets the other go on`, () =>
+    simulate({ peers: 1 }, async (world) => {
+      const [first] = world.peers
+      await setUp(first)
+      const second = await world.addPeer()
+      await world.until(
+        async () => (await first.status()).peersKnown === 1 && (await second.status()).waiting === undefined,
+      )
+      await world.sleep(afterMs)
+      await second.close()
+      await write(first, 'alone')
+    }))
+
 test('meeting again ends the right to go on alone', () =>
   withPair(laptop, async (world, a, b) => {
     await b.crash()
