@@ -75,9 +75,7 @@ test('most runs warm up before the first fault, and some do not', () => {
 })
 
 test('the gateways get quorum and FIFO queues, each with a partition of over 20 s', () => {
-  const plans = Array.from({ length: 20 }, (_, seed) => drawPlan(seed, { workload: ['gateways'] })).filter(
-    ({ peers }) => peers.length > 1,
-  )
+  const plans = Array.from({ length: 20 }, (_, seed) => drawPlan(seed, { workload: ['gateways'], shape: 'equal' }))
   for (const kind of ['quorum', 'fifo']) {
     const its = plans.filter(({ workload }) => workload.gateways?.queues.some((queue) => queue.kind === kind))
     assert.ok(its.length > 0)
