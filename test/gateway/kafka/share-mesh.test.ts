@@ -15,6 +15,8 @@ test(
       const log = (act) => on(brokers[0].host, (peer) => act(peer.log('jobs', { partitions: 3 })))
       await log((jobs) => jobs.create())
       await world.sleep(30_000)
+      await on(brokers[0].host, (peer) => peer.rebalance())
+      await world.sleep(30_000)
       const { state } = await log((jobs) => jobs.status())
       assert.ok(new Set(state.map(({ leader }) => leader)).size > 1)
       const near = brokers.find(({ host }) => host.peer.id === state[0].leader)
