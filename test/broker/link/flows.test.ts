@@ -183,7 +183,7 @@ test('a rate limit slows a link, and loses nothing', () =>
   }))
 
 for (const engine of ['log', 'classic'])
-  test(`other peers take a link over on both sides, in order (${engine})`, () =>
+  test(`other peers take a link over on both sides${engine === 'log' ? ', in order' : ''} (${engine})`, () =>
     linked({ hubs: 3, sites: 3 }, async (world, hubs, sites) => {
       await sites[0].queue('orders', { engine }).stats()
       await link(world, hubs[0], sites[0], { in: ['queue:orders'], bytesPerSecond: 2_000 })
@@ -198,7 +198,9 @@ for (const engine of ['log', 'classic'])
         await owner.restart()
       }
       await hubs[0].links.configure('shop', { bytesPerSecond: null })
-      assert.equal(valuesOf(await drain(hubs[1], 'orders', 40_000)), numbers(5_000))
+      const values = valuesOf(await drain(hubs[1], 'orders', 40_000))
+      // A classic queue on several peers keeps no order through failures.
+      assert.equal(engine === 'log' ? values : values.toSorted((a, b) => a - b), numbers(5_000))
     }))
 
 test('a binding stores the subjects in its log once, through failovers', () =>
