@@ -66,11 +66,13 @@ export const shapes: readonly Shape[] = [
   ring,
 ]
 
-export function peersOf({ meshes, links }: Shape): SimulatedPeerOptions[] {
+/** Without `expectPeers`, the first peer would found a cluster of its own when it has lost its disk. */
+export function peersOf({ meshes, links, special }: Shape): SimulatedPeerOptions[] {
   return Object.entries(meshes).flatMap(([cluster, length]) =>
     Array.from({ length }, (_, at) => ({
       name: `${cluster}-${at}`,
       cluster,
+      ...(special === 'wipe' && { expectPeers: length }),
       isHub: links.some(({ hub }) => hub === cluster),
     })),
   )
