@@ -81,6 +81,7 @@ export class Usage {
   readonly #uses = new Map<TopicName, Use>()
   readonly #holds = new Map<TopicName, Map<string, { ended: Promise<void>; end(): void }>>()
   readonly #startedAt: number
+  #isClosed = false
 
   constructor(options: UsageOptions) {
     this.#options = options
@@ -208,6 +209,7 @@ export class Usage {
   }
 
   close(): void {
+    this.#isClosed = true
     for (const holds of this.#holds.values()) for (const { end } of holds.values()) end()
   }
 
@@ -248,7 +250,7 @@ export class Usage {
 
   #hold(queue: TopicName, id: string): void {
     const holds = this.#holds.get(queue) ?? new Map()
-    if (holds.has(id)) return
+    if (holds.has(id) || this.#isClosed) return
     const { promise: ended, resolve } = Promise.withResolvers<void>()
     const end = () => {
       timer.cancel()
