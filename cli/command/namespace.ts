@@ -1,5 +1,5 @@
 import { Option } from 'commander'
-import type { NamespaceSummary, QueueEngineName } from '../../node/index.ts'
+import type { NamespaceSummary } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { mayDelete } from '../input/confirm.ts'
 import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'

@@ -95,7 +95,7 @@ export interface ErrorData {
    * - `settled`: the record was already acknowledged, returned or rejected.
    * - `expired`: the time to acknowledge the record has passed.
    * - `taken`: another member may have taken over the record. `holder` is that member, if it is known.
-   * - `unheard`: the group requires a quorum, and no majority confirmed the acknowledgement.
+   * - `unheard`: no majority confirmed the acknowledgement.
    */
   LeaseLost: {
     group: string

@@ -20,6 +20,7 @@ export const severeEvents = [
   'storage-full',
   'storage-failed',
   'topic-full',
+  'topic-taken',
   'limit-reached',
   'file-refused',
   'provider-failed',

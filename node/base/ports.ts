@@ -235,8 +235,6 @@ export interface Snapshot {
   topics: TopicStatus[]
   /** The under-replicated objects. Omits log partitions of which this peer has no replica. */
   shortfalls: Shortfall[]
-  /** The slots that this peer holds in each group that is open on it. */
-  slots: { topic: TopicName; group: string; held: number }[]
   inventory: Omit<ClusterInventory, 'schemas' | 'connections'>
   links: LinkSummary[]
 }

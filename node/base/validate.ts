@@ -81,7 +81,6 @@ const names = {
   redrive: ['max', 'ids'],
   redriveQueue: ['max', 'to', 'ids'],
   purge: ['keepInFlight'],
-  migrate: ['onProgress'],
   drain: ['timeoutMs'],
   mesh: ['timeoutMs'],
   inventory: ['namespace'],

@@ -15,6 +15,7 @@ import type { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
+import { operatingErrors } from '../base/tasks.ts'
 import type {
   ApplyOptions,
   DefinitionChange,
@@ -29,11 +30,10 @@ import { logTopicOf } from '../base/wire/topic.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
-import type { Engines } from '../messaging/queue/engines.ts'
 import type { Intake } from '../messaging/queue/intake.ts'
 import type { Policy } from '../messaging/queue/policies.ts'
-import type { PublicQueue } from '../messaging/queue/queue.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
+import { changedRules, settingsShape } from '../messaging/queue/rules-change.ts'
 import { Rerouting } from '../messaging/routing/rerouting.ts'
 import type { PassedMessage, SubjectCopy } from '../messaging/routing/subject-copies.ts'
 import type { Publication } from '../messaging/subject/parts.ts'
@@ -68,10 +68,9 @@ export class Broker {
   readonly clock: Clock
   readonly unmet: BrokerParts['unmet']
   /** Applies the rules of queues for the local API, whose clients send to a queue by publishing to its topic. */
-  readonly intake: Pick<Intake, 'withRules' | 'onSent' | 'isRefusing' | 'requireRoom'>
+  readonly intake: Pick<Intake, 'withRules' | 'isRefusing' | 'requireRoom'>
   /** Direct access to the queue catalog for the SQS gateway, which uses stored names and no scopes. */
   readonly catalog: Catalog
-  readonly engines: Engines
   readonly view: BrokerParts['view']
   readonly secondDisk: BrokerParts['secondDisk']
   readonly pressure: BrokerParts['pressure']
@@ -106,7 +105,6 @@ export class Broker {
     this.catalog = parts.queues.rules.catalog
     this.secondDisk = parts.secondDisk
     this.pressure = parts.pressure
-    this.engines = parts.queues.engines
     this.queueRegistry = parts.queueRegistry
     this.users = parts.users
     this.tenancy = parts.tenancy
@@ -278,14 +276,23 @@ export class Broker {
     )
   }
 
-  /** Throws `InvalidTopic` if only a temporary queue has this stored name. */
-  requireDurable(queue: TopicName): void {
-    this.#parts.queues.requireDurable(queue)
+  /** Creates the durable queue with this stored name, unless it exists. Rejects with `NoMajority`. */
+  async createQueue(queue: TopicName, isFifo: boolean): Promise<void> {
+    await this.#parts.queues.create(queue, { isFifo })
   }
 
-  /** Opens the queue with this stored name, whatever its settings are. */
-  openQueue(queue: TopicName): Promise<PublicQueue<Uint8Array>> {
-    return this.#parts.queues.openWithCurrentSettings(queue)
+  /** Makes a queue count towards the quota before its first message. */
+  declareQueue(queue: TopicName): void {
+    if (this.catalog.has(queue)) return
+    const declaring = this.catalog.changeRules(queue, (own) => own ?? {})
+    this.clock.tasks.run('declare a queue', declaring, operatingErrors)
+  }
+
+  /** `settings` come from a request, and need not be valid. */
+  wouldChange(queue: TopicName, settings: object): boolean {
+    const own = this.catalog.ownRulesOf(queue)
+    const { data } = settingsShape.safeParse(settings)
+    return own === undefined || data === undefined || changedRules(own, data) !== undefined
   }
 
   /** Whether a link has a flow for the queue with this stored name, and so creates the queue if it is missing. */

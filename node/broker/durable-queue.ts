@@ -1,10 +1,8 @@
 /** Implements `QueueEngine` for a durable queue. This peer opens the queue when a client first needs its messages. */
 import { GrapevineError, isError } from '../base/errors.ts'
-import { limits } from '../base/limits.ts'
 import type { TypedBindOptions } from '../base/message/properties.ts'
 import type { Selector } from '../base/message/selector/selector.ts'
 import type { TopicName } from '../base/types.ts'
-import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
 import type { Rules } from '../messaging/queue/rules.ts'
 import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
@@ -16,10 +14,8 @@ import { readStream } from './stream.ts'
 export class DurableQueue implements QueueEngine {
   readonly #parts: BrokerParts
   readonly #name: TopicName
-  readonly #budget: LoadBudget
 
-  constructor(parts: BrokerParts, name: TopicName, budget: LoadBudget) {
-    this.#budget = budget
+  constructor(parts: BrokerParts, name: TopicName) {
     this.#parts = parts
     this.#name = name
   }
@@ -41,53 +37,45 @@ export class DurableQueue implements QueueEngine {
     return own?.locked ? (Object.entries(additionsTo(own, given)).find(isOther)?.[0] as keyof Rules) : undefined
   }
 
-  async isDefinedAsClassic(): Promise<boolean> {
-    const { rules, engines } = this.#parts.queues
-    if (!rules.catalog.ownRulesOf(this.#name)?.locked || engines.logs.has(this.#name)) return false
-    return !(await (await this.open()).stats()).settings.quorum
-  }
-
   touch(): void {
     this.#parts.queues.rules.usage.touch(this.#name)
   }
 
   async counts(): Promise<QueueCounts> {
-    const queue = await this.open()
-    const { consumers, unsettled } = await this.#parts.queues.rules.usage.survey(this.#name, 'messages')
-    const { ready, inFlight } = await queue.currentCounts(unsettled)
+    const counting = (await this.open()).backend.counts()
+    const [{ ready, inFlight }, consumers] = await Promise.all([
+      counting,
+      this.#parts.queues.rules.countConsumers(this.#name, counting),
+    ])
     return { ready, inFlight, consumers }
   }
 
   async ready(): Promise<number> {
-    return (await this.open()).readyCount()
+    return (await (await this.open()).counts()).ready
   }
 
-  async consumers(): Promise<number> {
-    return (await this.#parts.queues.rules.usage.survey(this.#name)).consumers
+  consumers(): Promise<number> {
+    return this.#parts.queues.rules.countConsumers(this.#name)
   }
 
   async take(): Promise<Delivery | undefined> {
-    const { clock } = this.#parts
-    const queue = await this.open()
-    // As in RabbitMQ, a message goes to a waiting consumer before a poll can take it.
-    if (this.#parts.ranks.hasRoom(this.#name)) return undefined
-    queue.backend.releasePrefetched?.()
-    for (const end = clock.now() + limits.queueTakeMs; ; ) {
-      const [record] = await queue.receive()
-      if (record !== undefined || clock.now() >= end || !(await queue.backend.hasReady?.())) return record
-    }
+    return (await (await this.open()).receive({}, { defaults: 'keeps-place' }))[0]
   }
 
   async consume(options: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {
     if (this.isStream) return readStream(this.#parts, this.#name, options, sink)
     const { credit, isExclusive, selector, priority } = options
-    const seat = { ...this.#parts.queues.rules.consumers.enter(this.#name, isExclusive), priority }
+    const seat = {
+      ...this.#parts.queues.rules.consumers.enter(this.#name, isExclusive),
+      priority,
+      defaults: 'keeps-place' as const,
+    }
     try {
       await seat.admitted
       const queue = await this.open()
-      await queue.backend.admit?.(seat)
+      await queue.backend.admit(seat)
       const where = selector?.text
-      return new DurableConsumer({ queue, seat, credit, where, sink, budget: this.#budget }, this.#parts)
+      return new DurableConsumer({ queue, seat, credit, where, sink }, this.#parts)
     } catch (error) {
       await seat.leave()
       if (isError(error, 'GroupInUse')) return undefined
@@ -109,8 +97,6 @@ export class DurableQueue implements QueueEngine {
     const added = own?.locked ? additionsTo(own, given) : given
     const rules = Object.entries({ ...defaults, ...own, ...added })
     if (rules.every(([name, rule]) => JSON.stringify(rule) === JSON.stringify(own?.[name as keyof Rules]))) return
-    // Open the queue first, because only a peer that has it open updates the group's settings to match new rules.
-    await this.open()
     await catalog.changeRules(this.#name, (current) => ({ ...defaults, ...current, ...added }))
   }
 
@@ -121,12 +107,11 @@ export class DurableQueue implements QueueEngine {
 
   async delete(check: (counts: QueueCounts) => void): Promise<QueueCounts> {
     const queue = await this.open()
-    return this.#parts.queues.rules.usage.whileHeld(this.#name, async ({ consumers, unsettled }) => {
+    return this.#parts.queues.rules.usage.whileHeld(this.#name, async ({ consumers }) => {
       this.#refuseGone()
-      // If a peer has not answered, its messages may be ready again.
-      const { ready, inFlight } = await queue.currentCounts(unsettled ?? 0)
+      const { ready, inFlight } = await queue.counts()
       check({ ready, inFlight, consumers })
-      await this.#parts.groups.deleteQueue(this.#name)
+      await this.#parts.queues.delete(this.#name)
       return { ready, inFlight, consumers }
     })
   }

@@ -77,7 +77,7 @@ export async function contentsOf(parts: ContentParts): Promise<Content[]> {
     ...[...new Set(temporary.names())].map((name) =>
       stored('queues', name, async () => temporary.open(name)?.delete()),
     ),
-    ...[...durable].map((name) => stored('queues', name, () => groups.deleteQueue(name), catalog.nameOf(name))),
+    ...[...durable].map((name) => stored('queues', name, () => queues.delete(name), catalog.nameOf(name))),
     ...logs.entries
       .all()
       .filter(({ name }) => !isOwn(name))

@@ -23,9 +23,6 @@ export const namespaceKind: EntryKind = {
   problemOf: (path) => (namesIn(path).length === 1 ? undefined : invalidName),
 }
 
-const namespaceChange = quotaChange.extend({
-  queueEngine: z.enum(['classic', 'log']).nullish().describe('takes classic, log or null'),
-})
 const deleteOptions = z.strictObject({ force: z.boolean().default(false).describe('takes true or false') })
 
 export interface NamespaceParts extends ContentParts, Pick<RegistrySync, 'tell'> {
@@ -68,12 +65,11 @@ export class MeshNamespaces implements Namespaces {
     return this.#summaryOf(name, all.get(name) ?? [])
   }
 
-  async configure(name: string, change: z.input<typeof namespaceChange>): Promise<NamespaceSummary> {
+  async configure(name: string, change: z.input<typeof quotaChange>): Promise<NamespaceSummary> {
     checkObject('change', change)
-    const { queueEngine, ...limits } = checkOptions(namespaceChange, change)
+    const limits = checkOptions(quotaChange, change)
     await this.#parts.view.current()
     const contents = await this.#find(name)
-    if (queueEngine !== undefined) await this.#parts.queues.engines.setDefault(name, queueEngine ?? undefined)
     await this.#changeQuota(name, limits)
     return this.#summaryOf(name, contents)
   }
@@ -96,9 +92,8 @@ export class MeshNamespaces implements Namespaces {
     for (const kind of Map.groupBy(contents, ({ kind }) => kind).values())
       await Promise.all(kind.map((content) => content.delete()))
     await deleteSubjects?.()
-    const { users, logs, queues } = this.#parts
+    const { users, logs } = this.#parts
     await users.removeAcls(users.accounts.acls.all().filter(({ namespace }) => namespace === name))
-    await queues.engines.setDefault(name, undefined)
     await Promise.all([users.setQuota(name, {}), logs.backlogs.defaults.set(name, undefined)])
   }
 
@@ -122,10 +117,8 @@ export class MeshNamespaces implements Namespaces {
 
   #summaryOf(name: string, contents: readonly Content[]): NamespaceSummary {
     const namesOf = (kind: Content['kind']) => contents.flatMap((each) => (each.kind === kind ? each.name : [])).sort()
-    const queueEngine = this.#parts.queues.engines.defaultOf(name)
     return {
       name,
-      ...(queueEngine && { queueEngine }),
       quota: quotaOf(this.#parts.entries, name),
       topics: namesOf('topics'),
       queues: namesOf('queues'),

@@ -19,7 +19,6 @@ import type { Subjects } from '../messaging/subject/subjects.ts'
 import type { ReplicaPlacement } from '../messaging/topic/placement.ts'
 import type { Topics } from '../messaging/topic/topics.ts'
 import type { Connections } from './connections.ts'
-import type { ConsumerRanks } from './consumer-ranks.ts'
 import type { Endpoints } from './endpoints.ts'
 import type { SubjectLogs } from './forward/subject-logs.ts'
 import type { Inventory } from './inventory.ts'
@@ -41,7 +40,7 @@ export interface BrokerParts {
   readonly clock: Clock
   readonly random: Random
   readonly topics: Topics
-  readonly placement: Pick<ReplicaPlacement, 'known'>
+  readonly placement: Pick<ReplicaPlacement, 'known' | 'has'>
   readonly commits: Commits
   readonly logs: Logs
   readonly schemas: MeshSchemas
@@ -54,7 +53,6 @@ export interface BrokerParts {
   readonly routing: Routing
   readonly subjects: Subjects
   readonly connections: Connections
-  readonly ranks: ConsumerRanks
   readonly inventory: Inventory
   readonly parameters: Parameters
   readonly users: MeshUsers

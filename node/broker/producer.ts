@@ -143,7 +143,7 @@ export class Producer {
     const each = bytes / bodies.length
     this.#storing += bodies.length
     this.#hold(bytes)
-    this.#parts.queues.engines.senderTo(name).publishAlike(bodies, headers, this.#confirming, {
+    this.#parts.queues.senderTo(name).publishAlike(bodies, headers, this.#confirming, {
       onDone: (first, count) => {
         this.#hold(-each * count)
         if (checked === undefined) outcomes.onStored(tag + first, count)
@@ -326,7 +326,7 @@ export class Producer {
     this.#batches.clear()
     for (const [queue, batch] of batches) {
       this.#hold(batch.bytes)
-      this.#parts.queues.engines.senderTo(queue).publishEach(batch.records, this.#confirming, this.#outcomesOf(batch))
+      this.#parts.queues.senderTo(queue).publishEach(batch.records, this.#confirming, this.#outcomesOf(batch))
     }
   }
 

@@ -5,10 +5,9 @@ import { sleep } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { awaitedElsewhere } from '../base/tasks.ts'
-import type { QueueEngineName, TopicName } from '../base/types.ts'
+import type { TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import { parseValue } from '../cluster/registry/kind.ts'
-import type { LoadBudget } from '../messaging/group/delivery/load-budget.ts'
 import { deadLetterRouteOf, type Rules } from '../messaging/queue/rules.ts'
 import type { TemporaryQueue } from '../messaging/queue/temporary/queue.ts'
 import type { TemporaryOptions } from '../messaging/queue/temporary/queues.ts'
@@ -32,9 +31,6 @@ export interface Declaration {
   readonly settings: object
   /** Set this if the protocol, not the client, chooses where dead letters go. The client then needs no rights there. */
   readonly hasFixedDeadLetter?: boolean
-  /** Set this if the client expects the queue to confirm and deliver only with a majority. */
-  readonly isStrict?: boolean
-  readonly engine?: QueueEngineName
 }
 
 /** The state that all scopes of a peer share. */
@@ -69,7 +65,6 @@ export class QueueCatalog {
   #ownMax = 100
   #hasEnded = false
   #unguarded: QueueCatalog | undefined
-  #budget: LoadBudget | undefined
 
   constructor(parts: BrokerParts, guard: Guard, shared: SharedCatalogState) {
     this.#parts = parts
@@ -265,14 +260,9 @@ export class QueueCatalog {
   async #createDurable(stored: TopicName, declaration: Declaration): Promise<BrokerQueue> {
     const { rules, protocol, settings } = declaration
     const { catalog, usage } = this.#parts.queues.rules
-    await this.#parts.queues.engines.prepare(stored, declaration)
+    await this.#parts.queues.create(stored)
     await catalog.declare(stored, rules, protocol, JSON.stringify(settings))
     usage.touch(stored)
-    // Open the queue here, so that its first messages are dropped or dead-lettered on time. The queue's replicas
-    // may not have noticed the messages by then.
-    const { maxLength, maxBytes, isStream } = catalog.rulesOf(stored) ?? rules
-    const isLimited = !isStream && Boolean(maxLength || maxBytes)
-    if (isLimited || deadLetterRouteOf(rules) !== undefined) await this.#engineOf(stored).open()
     return this.#durableQueue(stored)
   }
 
@@ -298,13 +288,8 @@ export class QueueCatalog {
     this.#ownMax = Math.max(this.#ownMax, 2 * this.#own.size)
   }
 
-  #engineOf(stored: TopicName): DurableQueue {
-    this.#budget ??= this.#parts.groups.newLoadBudget()
-    return new DurableQueue(this.#parts, stored, this.#budget)
-  }
-
   #durableQueue(stored: TopicName): BrokerQueue {
-    const engine = this.#engineOf(stored)
+    const engine = new DurableQueue(this.#parts, stored)
     return new BrokerQueue(this.#parts, this.#guard, {
       name: this.#parts.queues.rules.catalog.nameOf(stored),
       engine,

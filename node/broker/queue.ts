@@ -41,7 +41,6 @@ export interface QueueEngine {
   purge(isWanted?: () => boolean): Promise<number>
   addRules(rules: Rules, defaults: Rules): Promise<void>
   conflictWith?(rules: Rules): keyof Rules | undefined
-  isDefinedAsClassic?(): Promise<boolean>
   bind(change: 'bind' | 'unbind', exchange: TopicName, options: TypedBindOptions): Promise<void>
   /** Passes the current counts to `check`, and deletes the queue unless `check` throws. */
   delete(check: (counts: QueueCounts) => void): Promise<QueueCounts>
@@ -186,11 +185,6 @@ export class BrokerQueue {
   /** Returns a rule to which a file of definitions has given another value. */
   conflictWith(rules: Rules): keyof Rules | undefined {
     return this.#engine.conflictWith?.(rules)
-  }
-
-  /** Whether a file of definitions has created the queue without a quorum. */
-  async isDefinedAsClassic(): Promise<boolean> {
-    return (await this.#engine.isDefinedAsClassic?.()) === true
   }
 
   /** Sets `rules` on a durable queue, and the `defaults` that it lacks. Its other rules stay unchanged. */

@@ -1,6 +1,6 @@
 /**
  * Sends scheduled messages when they are due. They wait as delayed records in an internal queue, from which every peer
- * that stores the queue consumes. One atomic commit sends the message, stores its next occurrence, and acknowledges the
+ * that replicates the queue consumes. One atomic commit sends the message, stores its next occurrence, and acknowledges the
  * record. See docs/internals/queues.md, "Schedules".
  */
 import { isError } from '../base/errors.ts'
@@ -11,15 +11,9 @@ import type { TopicName } from '../base/types.ts'
 import { schedulesTopic } from '../base/wire/topic.ts'
 import type { EntryKind } from '../cluster/registry/kind.ts'
 import type { Registry, RegistrySync } from '../cluster/registry/registry.ts'
-import { Consumer } from '../messaging/group/delivery/consumer.ts'
-import type { DeliveredRecord } from '../messaging/group/delivery/delivered-record.ts'
-import type { Member } from '../messaging/group/member.ts'
-import { attributesOf } from '../messaging/queue/headers.ts'
+import type { DeliveredRecord } from '../messaging/lending/client/delivered-record.ts'
 import type { Letter } from '../messaging/queue/intake.ts'
-import { checkQueueOptions } from '../messaging/queue/settings.ts'
 import type { Address } from '../messaging/routing/routing.ts'
-import { codecOf } from '../messaging/topic/codec.ts'
-import { recordsOf } from '../messaging/topic/message.ts'
 import { BrokerError, brokerErrors } from './errors.ts'
 import { Guard } from './guard.ts'
 import type { BrokerParts } from './parts.ts'
@@ -33,8 +27,6 @@ export const cancelledScheduleKind: EntryKind = { prefix: 'schedule/', isRemoval
 export interface SchedulerOptions extends Pick<RegistrySync, 'tell'> {
   parts: BrokerParts
   registry: Registry
-  /** Whether any peer stores the queue of scheduled messages. */
-  isUsed(): boolean
 }
 
 export class Scheduler {
@@ -75,27 +67,17 @@ export class Scheduler {
     this.#retry?.cancel()
   }
 
-  member(): Member {
-    const checked = checkQueueOptions(schedulesTopic, { maxReceives: 0, dropDead: true, deadLetter: 'unused' })
-    return this.#options.parts.groups.member(schedulesTopic, '_schedule', checked, attributesOf)
-  }
-
   /** Yields the schedules of all namespaces that have not ended. */
   async *list(): AsyncGenerator<Scheduled & { body: Uint8Array }> {
-    const { parts, isUsed } = this.#options
-    await parts.topics.joined()
-    if (!isUsed()) return
-    const member = this.member()
-    await member.level()
+    const { queues, placement } = this.#options.parts
+    if ((await queues.find(schedulesTopic)) === undefined && !placement.has(schedulesTopic)) return
     // The next occurrence is stored a moment before the current one is acknowledged.
     const seen = new Set<string>()
-    for await (const { at, open } of member.openRecords()) {
-      const records = recordsOf(at.batch)
-      for (const each of records === undefined ? [] : open.map((i) => scheduledIn(records.value(i)))) {
-        if (seen.has(each.id) || this.#isCancelled(each.id)) continue
-        seen.add(each.id)
-        yield each
-      }
+    for await (const { value } of (await queues.openWithCurrentSettings(schedulesTopic)).browseAll(undefined)) {
+      const each = scheduledIn(value)
+      if (seen.has(each.id) || this.#isCancelled(each.id)) continue
+      seen.add(each.id)
+      yield each
     }
   }
 
@@ -152,8 +134,9 @@ export class Scheduler {
   async #consume(): Promise<void> {
     // Fetch the registry first, so that a peer that was down knows the cancellations.
     await this.#options.parts.view.refresh()
-    const options = { concurrency: limits.scheduleConcurrency }
-    for await (const record of new Consumer<Uint8Array>(this.member(), codecOf('bytes'), options))
+    const queue = await this.#options.parts.queues.openWithCurrentSettings(schedulesTopic)
+    const seat = { id: this.#options.parts.queues.logs.nextSeat() }
+    for await (const record of queue.consume({ concurrency: limits.scheduleConcurrency }, seat))
       this.#send(record)
         .catch((error) => (isPermanent(error) ? record.ack() : record.nack({ delayMs: limits.scheduleRetryMs })))
         .catch(this.#options.parts.clock.tasks.reporting('settle a schedule', brokerErrors))
@@ -173,7 +156,7 @@ export class Scheduler {
       parts.events.report({ type: 'changed', protocol: 'schedule', user, address: '', action, time: parts.clock.now() })
       return
     }
-    // Both sides of a network partition may send an occurrence. The ids merge the two series again afterwards.
+    // After a merge of clusters, a schedule may be stored twice. The ids make one series of the two.
     const dedupId = `${id}/${occurrence.number}`
     const headers = {
       ...scheduled.envelope.headers,

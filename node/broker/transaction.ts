@@ -107,7 +107,7 @@ async function admit(parts: BrokerParts, routed: readonly Routed[]): Promise<Wri
     for (const target of destination.targets) {
       const { name: topic, key, headers = {} } = target
       const isAdmitted = isForced && isRefusing(catalog.rulesOf(topic) ?? noRules)
-      if (!isAdmitted && (target.mustAdmit || parts.queues.engines.logs.has(topic))) {
+      if (!isAdmitted && (target.mustAdmit || catalog.has(topic))) {
         const { count, bytes } = ahead.get(topic) ?? { count: 0, bytes: 0 }
         const letter = { value: body, headers: destination.headers }
         const admission = await intake.admit(topic, letter, destination.envelope.expiresMs, { count, bytes })

@@ -58,8 +58,8 @@ import { lazySchemas } from '../broker/schemas.ts'
 import type { Archiver } from '../cluster/backup/backup.ts'
 import { base64Of } from '../gateway/http/value.ts'
 import type { Imported, RemoteImporter } from '../gateway/rabbitmq/import.ts'
-import { checkRequestOptions } from '../messaging/queue/requests.ts'
 import { checkQueueOptions } from '../messaging/queue/settings.ts'
+import { checkRequestOptions } from '../messaging/request/requests.ts'
 import { PublicSubjects } from '../messaging/subject/public-subjects.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import { patternIn } from '../messaging/topic/pattern.ts'
@@ -158,14 +158,12 @@ class RemotePeer extends Session implements Peer, RemoteOwner, RemoteImporter, A
   queue<T = unknown>(name: string, options: QueueOptions<CodecName> = {}): Queue<T> {
     const parsed = parseTopic(name)
     const { codec } = checkQueueOptions(parsed, options)
-    const topic = this.topic<T>(parsed, { codec })
     return new RemoteQueue<T>({
       owner: this,
       checks: this.#sendChecks,
       name: parsed,
       codec: codecOf(codec),
       options: { ...options },
-      topic,
     })
   }
 

@@ -1,17 +1,17 @@
 /** Implements a queue over the local API. */
+
 import { singleFlight } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { sendHeaders } from '../base/message/headers.ts'
-import { expecting } from '../base/tasks.ts'
 import type {
   BindOptions,
   BrowseOptions,
   CodecName,
   ConsumeOptions,
   GroupEvent,
+  GroupSettings,
   Message,
-  MigrateOptions,
   Push,
   PushOptions,
   PushStatus,
@@ -23,7 +23,6 @@ import type {
   ReceiveOptions,
   SendOptions,
   Settling,
-  Topic,
   TopicName,
 } from '../base/types.ts'
 import { checkNames, confirmOptionsOf } from '../base/validate.ts'
@@ -31,15 +30,13 @@ import { buffer } from '../base/wire/bytes.ts'
 import type { Answer, Input, Route } from '../gateway/http/api/api.ts'
 import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
 import { receivedHead, usualReceipt } from '../gateway/http/delivery-frame.ts'
-import { apiErrors } from '../gateway/http/failures.ts'
 import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
 import { queueGroup } from '../messaging/group/settings.ts'
+import { notReceived } from '../messaging/lending/client/delivery.ts'
 import { checkPush } from '../messaging/push/settings.ts'
-import { notReceived } from '../messaging/queue/classic/browse.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
-import { tooLong } from '../messaging/queue/intake.ts'
-import { browseMax, followMigration, type MigrationStep, type QueuePart } from '../messaging/queue/queue.ts'
+import { browseMax, type QueuePart } from '../messaging/queue/queue.ts'
 import {
   checkIds,
   checkMax,
@@ -68,10 +65,7 @@ export interface RemoteQueueParts<T> {
   name: TopicName
   codec: Codec
   options: QueueOptions<CodecName>
-  topic: Topic<T>
 }
-
-const hasStatus = (error: unknown, status: number) => isError(error, 'ApiFailed') && error.data.status === status
 
 export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly name: TopicName
@@ -79,14 +73,15 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly #settings: SettingsSender
   readonly #group: RemoteGroup<T>
   readonly #acks: ReceiptAcks
-  readonly #sharedCreate = singleFlight(this.#create.bind(this))
-  #isCreated = false
+  readonly #sharedOpen = singleFlight(this.open.bind(this))
+  #hasNewSettings: boolean
 
   constructor(parts: RemoteQueueParts<T>) {
     this.name = parts.name
     this.#parts = parts
     const { codec: _, ...settings } = parts.options
     const ref = { topic: parts.name, group: queueGroup, options: settings, queue: true }
+    this.#hasNewSettings = Object.keys(settings).length > 0
     this.#settings = new SettingsSender(parts.owner, ref)
     this.#group = new RemoteGroup<T>(parts.owner, parts.codec, ref)
     this.#acks = new ReceiptAcks(
@@ -96,17 +91,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   }
 
   async send(value: T, options: SendOptions = {}): Promise<Receipt> {
-    const { owner, checks } = this.#parts
-    const receipt = await this.#send(value, options)
-    // The message is stored, so the send succeeds even if this request fails.
-    if (checks.firstSends.mustReport(this.name, performance.now()))
-      await owner.track(owner.ask('POST /v1/queue/mark', { queue: this.name })).catch(expecting(...apiErrors))
-    return receipt
-  }
-
-  async #send(value: T, options: SendOptions): Promise<Receipt> {
     const { owner, checks, codec, options: own } = this.#parts
-    const asked = checkSendOptions(options, own.fifo === true)
+    const asked = checkSendOptions(options, own.fifo ?? undefined)
     const { groupId, headers, confirm, timeoutMs } = asked
     // An application may resend a dead letter with all of its headers. `headersToResend` removes the headers that
     // applied only to the earlier send, such as its expiry time.
@@ -118,44 +104,30 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const record = copyOf(recordOf(codec, { value, key: groupId, headers: sent }))
     const publish = () => {
       owner.assertConnected()
+      if (checks.isFifo(this.name) === (groupId === undefined)) checkSendOptions(options, groupId === undefined)
       return owner.publisher.send(this.name, record, how)
     }
-    const check = this.#check()
+    const check = this.#check(groupId !== undefined)
     if (check === undefined && !checks.isWaiting(this.name)) return publish()
     return owner.track(checks.inTurn(this.name, check, publish))
   }
 
   /** A send is a publish to the queue's topic. Returns the request that must succeed before that, if there is one. */
-  #check(): Promise<void> | undefined {
-    const { owner, checks, options } = this.#parts
-    // The leader of a log checks the length itself.
-    if (options.overflow === 'reject-publish' && options.engine !== 'log')
-      return this.hasRoom().then((hasRoom) => (hasRoom ? undefined : Promise.reject(tooLong(this.name))))
-    if (!this.#isCreated && (options.engine === 'log' || options.deadLetter !== undefined)) {
-      return this.#sharedCreate()
-    }
-    // The peer checks the permissions and quotas, and that no temporary queue has the name.
-    return checks.marking(this.name, async () => {
-      await owner.ask('POST /v1/queue/mark', { queue: this.name })
-    })
+  #check(hasGroup: boolean): Promise<unknown> | undefined {
+    if (this.#hasNewSettings) return this.#sharedOpen()
+    return this.#parts.checks.opening(this.name, hasGroup, this.#sharedOpen)
   }
 
-  /** Publishing to the topic would create a classic queue with the default settings. */
-  async #create(): Promise<void> {
-    const { owner, options } = this.#parts
-    await this.#ask('POST /v1/queue/room', this.#ref).catch(async (error) => {
-      if (!hasStatus(error, 403) || options.engine === 'log') throw error
-      // A user who may only send often shares its options with the program that has set the queue up.
-      const [queue] = await owner.ask('GET /v1/queues', { name: this.name })
-      if (queue?.settings?.deadLetter !== options.deadLetter) throw error
-    })
-    this.#isCreated = true
+  /** The peer checks the permissions and quotas, and that no temporary queue has the name. */
+  async open(): Promise<{ settings: Pick<GroupSettings, 'type'> }> {
+    const { fifo } = await this.#ask('POST /v1/queue/open', this.#ref)
+    this.#hasNewSettings = false
+    this.#parts.checks.onOpened(this.name, fifo)
+    return { settings: { type: fifo ? 'key-shared' : 'shared' } }
   }
 
   async hasRoom(): Promise<boolean> {
-    return (
-      this.#parts.options.overflow !== 'reject-publish' || (await this.#ask('POST /v1/queue/room', this.#ref)).hasRoom
-    )
+    return (await this.#ask('POST /v1/queue/room', this.#ref)).hasRoom
   }
 
   async receive(options: ReceiveOptions = {}): Promise<RemoteQueueRecord<T>[]> {
@@ -267,20 +239,13 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     return this.#ask('POST /v1/queue/configure', { ...this.#ref, change })
   }
 
-  migrate(options: MigrateOptions = {}): Promise<void> {
-    return followMigration(options, () => this.stepMigration())
-  }
-
-  stepMigration(): Promise<MigrationStep> {
-    return this.#ask('POST /v1/queue/migrate', this.#ref)
-  }
-
   stats(): Promise<QueueStats> {
     return this.#ask('POST /v1/queue/stats', this.#ref)
   }
 
-  delete(): Promise<void> {
-    return this.#parts.topic.delete()
+  async delete(): Promise<void> {
+    await this.#parts.owner.askOpen('POST /v1/queue/delete', { queue: this.name })
+    this.#parts.checks.forget(this.name)
   }
 
   events(): AsyncIterable<GroupEvent> {

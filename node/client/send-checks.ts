@@ -1,29 +1,37 @@
 /** The requests that a client's sends to queues wait for. All objects for one queue share them. */
+import { limits } from '../base/limits.ts'
 import type { TopicName } from '../base/types.ts'
-import { FirstSends } from '../messaging/queue/first-sends.ts'
+import { getOrAdd, setRecent } from '../base/wire/maps.ts'
+
+/** Another client may delete the queue, so it is opened again after this time. */
+const reopenMs = 10_000
 
 export class SendChecks {
-  /** For the mark after a send. A deleted name takes no mark until a message has brought it back. */
-  readonly firstSends = new FirstSends()
-  readonly #checked = new FirstSends()
-  readonly #marks = new Map<TopicName, Promise<void>>()
+  readonly #opened = new Map<TopicName, { isFifo: boolean; at: number }>()
+  readonly #opening = new Map<TopicName, Promise<unknown>>()
   readonly #turns = new Map<TopicName, Promise<unknown>>()
 
-  /** Calls `mark` if that is due, and returns the call in progress. After a refusal, the next send asks again. */
-  marking(queue: TopicName, mark: () => Promise<void>): Promise<void> | undefined {
-    if (this.#marks.has(queue) || !this.#checked.mustReport(queue, performance.now())) return this.#marks.get(queue)
-    const marking = mark()
-      .catch((error) => {
-        this.#checked.forget(queue)
-        throw error
-      })
-      .finally(() => this.#marks.delete(queue))
-    this.#marks.set(queue, marking)
-    return marking
+  /** Calls `open` if that is due, or if the queue seems to refuse the message. Returns the call in progress. */
+  opening(queue: TopicName, hasGroup: boolean, open: () => Promise<unknown>): Promise<unknown> | undefined {
+    const known = this.#opened.get(queue)
+    if (known?.isFifo === hasGroup && performance.now() - known.at < reopenMs) return undefined
+    return getOrAdd(this.#opening, queue, () => open().finally(() => this.#opening.delete(queue)))
+  }
+
+  onOpened(queue: TopicName, isFifo: boolean): void {
+    setRecent(this.#opened, queue, { isFifo, at: performance.now() }, limits.topicsMax)
+  }
+
+  isFifo(queue: TopicName): boolean | undefined {
+    return this.#opened.get(queue)?.isFifo
+  }
+
+  forget(queue: TopicName): void {
+    this.#opened.delete(queue)
   }
 
   /** Calls `send` when `check` has passed. Responses can overtake each other, but sends must not. */
-  async inTurn<R>(queue: TopicName, check: Promise<void> | undefined, send: () => Promise<R>): Promise<R> {
+  async inTurn<R>(queue: TopicName, check: Promise<unknown> | undefined, send: () => Promise<R>): Promise<R> {
     const turn = Promise.allSettled([check, this.#turns.get(queue)]).then(([checked]) => checked)
     this.#turns.set(queue, turn)
     const checked = await turn

@@ -3,17 +3,18 @@
  * has received them once, because repeating them would undo changes made by other clients. After a lost connection,
  * they are sent again only if the peer has lost them.
  */
+
 import { singleFlight } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
-import type { GroupSettings, PeerId } from '../base/types.ts'
+import type { GroupSettings, PeerId, TopicName } from '../base/types.ts'
 import { hasWildcard } from '../base/wire/topic.ts'
-import { defaultSettingsOf } from '../messaging/queue/settings.ts'
+import { settingsOf } from '../messaging/queue/rules.ts'
 import type { GroupRef } from './consumer.ts'
 import type { RemoteOwner } from './owner.ts'
 import { connectionLost, identifyPeer } from './socket.ts'
 
 /** The options that cannot change. They are sent with every request, so that the peer can check for a conflict. */
-const lasting = new Set(['type', 'leaseMs', 'quorum', 'from', 'fifo', 'where'])
+const lasting = new Set(['type', 'from', 'fifo', 'where'])
 
 type Options = GroupRef['options']
 
@@ -79,7 +80,7 @@ export class SettingsSender {
       : await link.ask('GET /v1/groups', { topic }).then((all) => all.find(({ name }) => name === group))
     const has = found?.settings
     if (has === undefined) return true
-    const defaults = defaultSettingsOf(topic)
-    return isNewPeer && this.#changeable.every((name) => name === 'engine' || has[name] === defaults[name])
+    const defaults = settingsOf({ name: topic as TopicName }, () => undefined)
+    return isNewPeer && this.#changeable.every((name) => has[name] === defaults[name])
   }
 }

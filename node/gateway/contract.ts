@@ -8,7 +8,7 @@ import type { Clock, Timer } from '../base/ports.ts'
 import type { Peer, QueueOptions } from '../base/types.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
-import type { DeliveredRecord } from '../messaging/group/delivery/delivered-record.ts'
+import type { DeliveredRecord } from '../messaging/lending/client/delivered-record.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
 
 export type { Broker, Clock, QueueRegistry, Timer }

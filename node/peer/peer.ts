@@ -53,7 +53,6 @@ import type {
   SubjectsOptions,
   Tenants,
   Topic,
-  TopicName,
   TopicOptions,
   TopicStatus,
   TransactionSummary,
@@ -61,7 +60,7 @@ import type {
 import { checkNames, checkNamespace, confirmOptionsOf } from '../base/validate.ts'
 import { version } from '../base/version.ts'
 import { parseRecordId } from '../base/wire/record-id.ts'
-import { isOwn, parseTopic, passingKindOf } from '../base/wire/topic.ts'
+import { isOwn, parseTopic } from '../base/wire/topic.ts'
 import type { Broker } from '../broker/broker.ts'
 import { lazySchemas } from '../broker/schemas.ts'
 import type { MeshUsers } from '../broker/users.ts'
@@ -331,30 +330,22 @@ class RunningPeer implements Peer {
   }
 
   async groups(topic?: string): Promise<GroupSummary[]> {
-    return this.#running.groups.list(
-      this.#running.placement.known(),
-      topic === undefined ? undefined : parseTopic(topic),
-    )
+    return this.#running.groups.list(topic === undefined ? undefined : parseTopic(topic))
   }
 
   async queues(isWanted?: (name: string) => boolean): Promise<QueueSummary[]> {
-    return this.#running.queues.list(this.#running.placement.known(), isWanted)
+    return this.#running.queues.list(isWanted)
   }
 
-  /**
-   * Lists only the groups and queues that this peer can describe without fetching data from other peers. Used by
-   * `gateway/http/broker.ts`.
-   */
+  /** Lists the groups and queues, and how many messages each queue has had. Used by `gateway/http/broker.ts`. */
   async kept(): Promise<{ groups: GroupSummary[]; queues: QueueSummary[]; queueEnds: Map<string, number> }> {
-    const { groups, queues, placement, logs } = this.#running
-    const isElsewhere = (topic: TopicName) => passingKindOf(topic) === '$groups.' && !groups.isKept(topic)
-    const known = new Set([...placement.known()].filter((topic) => !isElsewhere(topic)))
+    const { groups, queues, logs } = this.#running
     const queueEnds = new Map<string, number>()
     for (const [topic, { name }] of logs.queues.catalog.byTopic) {
       const end = logs.partition(topic)?.stored.chain.committedEnd
-      if (end !== undefined) queueEnds.set(name, end)
+      if (end !== undefined && !isOwn(name)) queueEnds.set(name, end)
     }
-    return { groups: await groups.list(known), queues: await queues.list(known), queueEnds }
+    return { groups: await groups.list(), queues: await queues.list(), queueEnds }
   }
 
   /** Lists the named subscriptions of a topic. Used by `gateway/http/broker.ts`. */
@@ -461,14 +452,14 @@ class RunningPeer implements Peer {
   }
 
   async #measure(): Promise<string> {
-    const { groups, broker, membership } = this.#running
+    const { broker, membership } = this.#running
     const [shortfalls, inventory] = await Promise.all([
       membership.list.shortfalls(true),
       broker.inventory.merged.backlogs(),
     ])
     const [status, friends, topics] = [await this.status(), await this.friends(), await this.topics()]
     const links = await this.#running.links.list(inventory)
-    const snapshot = { status, friends, topics, shortfalls, inventory, links, slots: groups.slots() }
+    const snapshot = { status, friends, topics, shortfalls, inventory, links }
     return (await this.#assembly.ports.meter?.expose(snapshot)) ?? ''
   }
 
@@ -480,7 +471,7 @@ class RunningPeer implements Peer {
     checkNames('drain', options)
     const { timeoutMs } = confirmOptionsOf(options, limits.drainMs)
     this.#draining = true
-    const { groups, logs, patternGroups, topics, presence, claims, subjects, heldSends, broker } = this.#running
+    const { requests, logs, patternGroups, topics, presence, claims, subjects, heldSends, broker } = this.#running
     const late = Promise.withResolvers<void>()
     const timer = this.#assembly.ports.clock.after(timeoutMs, late.resolve)
     if (heldSends.pending !== undefined) await Promise.race([heldSends.pending, late.promise])
@@ -491,7 +482,13 @@ class RunningPeer implements Peer {
     presence.announceLeaving({ isForGood: false })
     const onFailed = this.#assembly.ports.clock.tasks.reporting('hand over', operatingErrors)
     const handingOver = Promise.all([logs.replicas.handOver(timeoutMs), claims.handOver(timeoutMs)]).catch(onFailed)
-    const finishing = Promise.all([groups.drain(), logs.drain(), topics.readers.finish(), subjects.drain(), forwarding])
+    const finishing = Promise.all([
+      requests.drain(),
+      logs.drain(),
+      topics.readers.finish(),
+      subjects.drain(),
+      forwarding,
+    ])
     await Promise.race([finishing, late.promise])
     broker.dismissClients()
     await topics.drain(late.promise)

@@ -27,10 +27,10 @@ export class DeadLetterUpgrade {
     this.#options = options
   }
 
-  /** Call this regularly, because a late member can bring the queue's records. */
-  look(): void {
-    const { queues, clock } = this.#options
-    if (this.#isRunning || !queues.rules.isKeptHere(forwardingQueue)) return
+  /** Call this when this peer has a replica of the queue. */
+  start(): void {
+    const { clock } = this.#options
+    if (this.#isRunning) return
     this.#isRunning = true
     const routing = this.#routeAll().finally(() => {
       this.#isRunning = false

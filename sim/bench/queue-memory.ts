@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { QueueEngineName } from '../../node/index.ts'
 import { Neighbourhood } from '../real/chaos/neighbourhood.ts'
 import { processUse } from './process-use.ts'
 

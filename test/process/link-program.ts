@@ -12,7 +12,7 @@ import { connect } from 'amqplib'
 import { Kafka, logLevel } from 'kafkajs'
 import { connectAsync } from 'mqtt'
 import { openHandle } from '../../node/gateway/sqs/receipt.ts'
-import { parseReceipt } from '../../node/messaging/group/delivery/delivered-record.ts'
+import { parseReceipt } from '../../node/messaging/lending/client/delivered-record.ts'
 
 const [role, name, stop] = process.argv.slice(2)
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`)

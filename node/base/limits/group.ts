@@ -239,4 +239,18 @@ export const groupLimits = {
    */
   groupLoadedBytesMax: 32 * MiB,
   allGroupsLoadedBytesMax: 128 * MiB,
+  /** A group's feeder stays this many ready records ahead of its consumers, so that they need not wait for the disk. */
+  groupAheadRecords: 4_000,
+  /**
+   * The unacknowledged records and batches that a group tracks. It reaches them only if its consumers can take none of
+   * those records, as behind a blocked key. Later records then wait.
+   */
+  groupWindowMax: 2_000_000,
+  groupSpansMax: 100_000,
+  /** The batches that a group's leader references in one write. */
+  groupSpansPerWriteMax: 2_000,
+  /** The feeds whose position a start from `latest` stores. In older feeds, the time of the start applies. */
+  groupStartFeedsMax: 20_000,
+  /** A group's log drops its old batches after this many changes of its registers. */
+  groupTrimChanges: 2_000,
 } as const

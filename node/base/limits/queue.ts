@@ -37,10 +37,24 @@ export const queueLimits = {
    * that at most twice as many receipts remain as there are messages in flight.
    */
   queueReceiptsMax: 1_000,
-  /** The default timeout of a request. It leaves time for another responder, which takes over 6 s after a crash. */
+  /** The default timeout of a request. It leaves time for another responder, which takes over within 4 s. */
   requestMs: 10 * second,
   /** Requests per topic that are waiting for a response. Further requests fail with `TooManyRequests`. */
   requestsMax: 10_000,
+  /** The bytes of the requests that wait for a handler on one peer. Further callers try again until their timeout. */
+  requestsWaitingBytesMax: 64 * MiB,
+  /**
+   * A responder's peer reports this often that a handler still runs. After twice this time without a report, and the
+   * time to send the request at `requestBytesPerMs`, the caller tries another responder.
+   */
+  requestProgressMs: 2 * second,
+  requestBytesPerMs: 1_000,
+  /** How many failed responders a caller remembers, so that it tries them last. */
+  requestFailedPeersMax: 1_000,
+  /** The default of `maxReceives`, for the consumers of this API. */
+  queueReceives: 5,
+  /** The latest events that the leader of a queue or group keeps for listeners. A slower listener misses the others. */
+  queueEventsMax: 1_000,
   /**
    * The minimum time between two measurements of a queue with `maxLength` or `maxBytes`. Each measurement reads the
    * whole backlog.

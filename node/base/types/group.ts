@@ -16,14 +16,14 @@ export type GroupType = 'shared' | 'key-shared' | 'exclusive' | 'failover'
 export type GroupPosition = 'earliest' | 'latest' | Date
 
 /**
- * The options of a consumer group. `type`, `leaseMs`, `quorum` and `where` are fixed when the group is created. Opening
- * the group with a new `maxReceives` or `deadLetter` changes that setting for all members.
+ * The options of a consumer group. `type` and `where` are fixed when the group is created. Opening the group with a
+ * new `leaseMs`, `maxReceives` or `deadLetter` changes that setting for all members. An omitted option changes nothing.
  */
 export interface GroupOptions {
   type?: GroupType
   /**
-   * How long a member can go without sending a heartbeat before the other members take over its records, in ms. This is
-   * also how long a consumer has to acknowledge a record. From 1,000 ms to 12 hours. Default: 5,000.
+   * How long a consumer has to acknowledge a record, in ms. From 1,000 ms to 12 hours. Default: 30,000. The records of
+   * a failed peer are redelivered within seconds, whatever this is.
    */
   leaseMs?: number
   /**
@@ -34,11 +34,6 @@ export interface GroupOptions {
   /** The topic that receives the dead letters. Default: `<topic>.dead`. */
   deadLetter?: string
   /**
-   * If true, only the side of a network partition that has a majority of the members continues to deliver. Default:
-   * false, so both sides deliver, and a record can be processed twice.
-   */
-  quorum?: boolean
-  /**
    * Where a new group starts. With a `Date`, the group skips records that were published earlier. Default: `latest`.
    */
   from?: GroupPosition
@@ -46,18 +41,16 @@ export interface GroupOptions {
   where?: string | undefined
 }
 
-/** The settings that all members of a group share. */
+/** The settings in effect for a group or a queue, with the defaults. */
 export interface GroupSettings {
   type: GroupType
   leaseMs: number
-  /** How long a consumer has to acknowledge a record, in ms. Except in a queue, this equals `leaseMs`. */
+  /** How long a consumer has to acknowledge a record, in ms. This equals `leaseMs`. */
   visibilityMs: number
   maxReceives: number
   deadLetter: string
-  quorum: boolean
   where?: string | undefined
-  /** This field and the following fields are described in `QueueOptions`. Each is undefined until it has been set. */
-  engine?: 'log'
+  /** This field and the following fields are described in `QueueRules`. Each is undefined until it has been set. */
   keepInFlight?: boolean
   keepPlace?: boolean
   dropDead?: boolean
@@ -74,8 +67,7 @@ export interface ConsumeOptions {
    * The maximum number of unacknowledged records that this consumer holds, including records that your loop has not
    * received yet. From 1 to 1,000. Default: 1. `Infinity` removes the limit, but is not allowed on a topic pattern.
    *
-   * If the value is 32 or more and the consumer is fast, the peer also prefetches up to three times as many records. If
-   * the process crashes, each held or prefetched record counts as delivered once, even if your loop never saw it.
+   * If the process crashes, each held record counts as delivered once, even if your loop never saw it.
    */
   concurrency?: number
   /**
@@ -95,15 +87,14 @@ export interface GroupRecord<T> extends Omit<Message<T>, 'ack'> {
   /** The number of times that the record has been delivered, including this delivery. */
   readonly attempt: number
   /**
-   * A number that increases when another member takes over the delivery. It never decreases for a given key in a
+   * A number that increases with each delivery of a record. It never decreases for a given key in a
    * `key-shared` group, and never decreases at all in an `exclusive` or `failover` group. To block late writes from a
    * previous member, store the highest token in your database, and reject writes that have a lower token.
    */
   readonly fencingToken: number
   /**
-   * Acknowledges the record, so that the group does not deliver it again. Resolves when the acknowledgement is on the
-   * local disk and on another peer. The call waits at most 5 seconds for that other peer. With `quorum`, it resolves
-   * only when a majority of the members has the acknowledgement.
+   * Acknowledges the record, so that the group does not deliver it again. Resolves when a majority of the group's
+   * replicas has the acknowledgement.
    */
   ack(): Promise<void>
   /**
@@ -121,67 +112,44 @@ export interface GroupRecord<T> extends Omit<Message<T>, 'ack'> {
 /** A peer that consumes in a group. */
 export interface GroupMember {
   peer: PeerId
-  /** The number of slots that the member holds. A slot is a share of the topic's records. */
-  slots: number
-  /** The time since the member's last heartbeat, in ms. It is 0 for this peer. */
+  /** The number of records that its consumers hold. */
+  inFlight: number
+  /** The time since the group's leader last heard from the peer, in ms. */
   silentMs: number
 }
 
-/** A share of the topic's records. A group divides the records among 64 slots, and assigns each slot to one member. */
-export interface GroupSlot {
-  slot: number
-  holder: PeerId | undefined
-  /** The fencing token of the member that holds the slot, or that held it last. */
-  term: number
-  /** The number of unacknowledged records in the slot. */
-  lag: number
-}
-
-/** The members, the slots and the backlog of a consumer group. */
+/** The members and the backlog of a consumer group. */
 export interface GroupStatus {
   topic: TopicName
   name: string
   settings: GroupSettings
-  /** The live members. This peer is among them if it consumes in the group. */
+  /** The peers that have a consumer, or still hold a record. */
   members: GroupMember[]
-  slots: GroupSlot[]
-  /** The number of records that this peer stores and that the group has not acknowledged yet. */
+  /** The number of records that the group has not acknowledged yet. */
   lag: number
-  /** The ids (`feed/index`) of the most recent records that two members delivered. See the event `delivered-twice`. */
-  deliveredTwice: string[]
-}
-
-/** The state of a group as its members report it. A peer can read this summary without joining the group. */
-export interface GroupSummary extends Pick<GroupStatus, 'topic' | 'name' | 'settings'> {
-  /** `inFlight` is the number of records that a member's consumers held at the member's last heartbeat. */
-  members: (GroupMember & { inFlight: number })[]
-  /** The total number of slots, which are the shares into which the group divides the records. */
-  slots: number
-  /**
-   * The number of records that this peer stores and that the group has not acknowledged yet. Undefined if this peer
-   * does not store the topic.
-   */
-  lag: number | undefined
-  /** The number of records that consumers hold. This count and `delayed` come from the members' last heartbeats. */
+  /** The number of records that consumers hold. */
   inFlight: number
   delayed: number
   /** The number of unacknowledged records that have been delivered more than once. */
   redelivered: number
+  /** The number of records that the topic's retention has removed before the group had acknowledged them. */
+  skipped: number
+}
+
+/** A group in a list. `lag` is undefined while the group has no leader. */
+export interface GroupSummary extends Omit<GroupStatus, 'lag'> {
+  lag: number | undefined
 }
 
 /** An event from `Group.events()`. The field `topic` is set only if the group consumes a topic pattern. */
 export type GroupEvent = { topic?: TopicName } & (
   | { type: 'joined' | 'left'; peer: PeerId; time: number }
+  /** Only in a group on a log: this member has taken or lost the partition `slot`. */
   | { type: 'slot-taken'; slot: number; term: number; time: number }
   | { type: 'slot-lost'; slot: number; term: number; to: PeerId | undefined; time: number }
   | { type: 'dead-letter'; id: string; reason: DeadReason; time: number }
-  /**
-   * Two members delivered the same record. The event is reported when the members are in contact again.
-   *
-   * Without `quorum`, a network partition can cause this. With `quorum`, it happens only if a member stops right after
-   * its `ack()` failed to reach a majority (`LeaseLost` with the reason `unheard`).
-   */
-  | { type: 'delivered-twice'; id: string; peers: [PeerId, PeerId]; time: number }
+  /** Retention has removed `count` records that the group had not acknowledged. */
+  | { type: 'skipped'; count: number; time: number }
 )
 
 /**
@@ -208,8 +176,7 @@ export interface Group<T> {
    * it was already acknowledged, and no earlier records. Consumers can still acknowledge the records that they hold. If
    * several members seek, the latest seek wins.
    *
-   * Resolves when the new position is on disk on this peer and on a connected peer. Even with `quorum`, the call does
-   * not wait for a majority. Rejects with `InvalidOption`, `GroupConflict` or `PeerClosed`.
+   * Resolves when a majority has the new position. Rejects with `InvalidOption`, `GroupConflict` or `NoMajority`.
    */
   seek(to: GroupPosition): Promise<void>
   /** Returns up to `max` (default 100) of the group's dead letters, oldest first, without removing them. */
@@ -228,8 +195,8 @@ export interface Group<T> {
   /** Yields the group's events from now on, until you end the iteration. */
   events(): AsyncIterable<GroupEvent>
   /**
-   * Leaves the group gracefully. This peer stops delivering, waits for its consumers to finish their current records,
-   * hands its share of the work to the other members, and ends all iterations.
+   * Leaves the group gracefully. This peer ends all iterations, and waits for its consumers to finish their
+   * current records.
    */
   drain(): Promise<void>
 }

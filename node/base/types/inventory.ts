@@ -61,7 +61,8 @@ export interface InventoryConsumer {
 export interface InventoryQueue extends InventoryItem {
   /** The name with the namespace's prefix, as `Peer.queue` takes it. */
   storedName: string
-  engine: 'classic' | 'log' | 'temporary'
+  /** True for a queue in the memory of one peer. */
+  isTemporary: boolean
   /** The sum of `ready`, `inFlight` and `delayed`. */
   backlog: number | undefined
   ready: number | undefined
@@ -74,9 +75,7 @@ export interface InventoryQueue extends InventoryItem {
   deadLetters: number
   holdsDeadLetters: boolean
   isPaused: boolean
-  /** See `QueueSummary`. */
-  shouldMigrate: boolean
-  /** True for a queue on a log that has lost its majority. */
+  /** True for a durable queue that has lost its majority. */
   isOffline: boolean
   /** The queue's limit on ready messages, if it has one. */
   maxLength: number | undefined

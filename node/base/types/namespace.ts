@@ -1,6 +1,5 @@
 /** The public types for managing namespaces. */
 
-import type { QueueEngineName } from './queue.ts'
 import type { Quota } from './users.ts'
 
 /** A namespace and its contents. The lists are sorted, and contain plain names without the namespace's prefix. */
@@ -8,8 +7,6 @@ export interface NamespaceSummary {
   name: string
   /** Empty if the namespace has no limits. */
   quota: Quota
-  /** The engine of new durable queues. By default, only AMQP quorum queues and SQS FIFO queues get a log. */
-  queueEngine?: QueueEngineName
   /** Does not include the topics in which the queues are stored. */
   topics: string[]
   /**
@@ -41,12 +38,7 @@ export interface Namespaces {
    */
   create(name: string, quota?: Quota): Promise<NamespaceSummary>
   /** Changes the settings named in `change` and leaves the others as they are. `null` removes a setting. */
-  configure(
-    name: string,
-    change: { [Limit in keyof Quota]?: number | null | undefined } & {
-      queueEngine?: QueueEngineName | null | undefined
-    },
-  ): Promise<NamespaceSummary>
+  configure(name: string, change: { [Limit in keyof Quota]?: number | null | undefined }): Promise<NamespaceSummary>
   /**
    * Deletes the namespace and its quota on all peers. Rejects for the default namespace.
    *

@@ -6,79 +6,66 @@ import type { Push, PushOptions, PushStatus } from './push.ts'
 import type { Message, Receipt } from './topic.ts'
 
 /**
- * A `classic` queue has no leader, and delivers on both sides of a network partition. A queue on a `log` has one order
- * and exact counts, and delivers only with a majority of its three replicas.
- */
-export type QueueEngineName = 'classic' | 'log'
-
-/**
- * The options of a queue. All options except `codec` are shared by the whole cluster. `fifo` and `quorum` are fixed
- * when the queue is first used. Opening the queue with a new value for any other option changes it for all peers.
+ * The options of `peer.queue()`. Opening a queue with a new value for a setting changes it for all peers, and an
+ * omitted setting stays as it is.
  *
- * A queue is stored as a topic of the same name, so the API also calls its messages records. The type parameter is the
- * codec. For example, declare options with `codec: 'bytes'` as `QueueOptions<'bytes'>`.
+ * A queue can be read as a topic of the same name, so the API also calls its messages records. The type parameter is
+ * the codec. For example, declare options with `codec: 'bytes'` as `QueueOptions<'bytes'>`.
  */
-export interface QueueOptions<C extends CodecName = 'json'> {
+export interface QueueOptions<C extends CodecName = 'json'> extends QueueRules {
   codec?: C
-  /** The engine of a new queue. Default: the default of its namespace, or else `classic`. See also `Queue.migrate`. */
-  engine?: QueueEngineName
+}
+
+/** The settings of a queue. They apply to every sender and consumer, on every peer and through every protocol. */
+export interface QueueRules {
   /**
    * The visibility timeout: how long a consumer has to acknowledge a message before the message is redelivered, in ms.
    * From 100 ms to 12 hours. Default: 30,000.
    */
-  visibilityMs?: number
+  visibilityMs?: number | undefined
   /**
    * A message becomes a dead letter after this many deliveries without an acknowledgement. From 1 to 1,000, or 0 for no
-   * limit. Default: 5.
+   * limit. By default, 5 deliveries through this API, and no limit for the clients of other protocols.
    */
-  maxReceives?: number
+  maxReceives?: number | undefined
   /** The queue that receives the dead letters. Default: `<name>.dead`. */
-  deadLetter?: string
+  deadLetter?: string | undefined
   /** If true, the queue discards messages that would otherwise become dead letters. Default: false. */
-  dropDead?: boolean
+  dropDead?: boolean | undefined
   /**
    * If true, messages that expire or exceed the length limit become dead letters. Default: false, so the queue discards
    * such messages.
    */
-  keepDropped?: boolean
+  keepDropped?: boolean | undefined
   /**
    * If true, the queue always delivers the highest priority first, so messages with a low priority can starve. Default:
    * false, so every tenth delivery takes the message that has waited longest.
    */
-  strictPriority?: boolean
-  /**
-   * The maximum number of waiting messages. Default: 0, which means no limit. Peers that send at the same moment can
-   * together exceed the limit.
-   */
-  maxLength?: number
+  strictPriority?: boolean | undefined
+  /** The maximum number of waiting messages. Default: 0, which means no limit. */
+  maxLength?: number | undefined
   /** Like `maxLength`, but limits the total size of the values of the waiting messages. */
-  maxBytes?: number
+  maxBytes?: number | undefined
   /**
    * What happens when the queue is full. With `drop-head` (default), the queue drops its oldest messages. With
    * `reject-publish`, `send` rejects with `QueueTooLong`.
    */
-  overflow?: 'drop-head' | 'reject-publish'
+  overflow?: 'drop-head' | 'reject-publish' | undefined
   /**
    * If true, a received message stays hidden from other consumers for the whole `visibilityMs`, even if the peer that
    * delivered it fails. Default: false, so the messages of a failed peer are redelivered within seconds.
    */
-  keepInFlight?: boolean
+  keepInFlight?: boolean | undefined
   /**
    * If true, a message keeps its original position after `nack()` or `release()`, as in RabbitMQ. A message that always
    * fails then holds up the messages behind it. Default: false, so the message goes to the back of the queue.
    */
-  keepPlace?: boolean
+  keepPlace?: boolean | undefined
   /**
-   * If true, messages with the same `groupId` are delivered one at a time. Among these, the messages that were sent
-   * through the same peer are delivered in order, in a classic queue only until that peer restarts. Default: false.
+   * If true, messages with the same `groupId` are delivered one at a time and in order. This cannot change once the
+   * queue has had a message. Default: false.
    */
-  fifo?: boolean
-  /** If true, delivery requires a majority of the consuming peers. See `GroupOptions.quorum`. Default: false. */
-  quorum?: boolean
-}
-
-/** The rules of a queue. They apply to every sender and consumer, on every peer and through every protocol. */
-export interface QueueRules {
+  fifo?: boolean | undefined
   /** The time to live of all messages, in ms. With 0, a message is delivered only if a consumer is already waiting. */
   expiresMs?: number | undefined
   /** The delay for messages that are sent without their own `delayMs`, in ms. */
@@ -111,7 +98,7 @@ export interface QueueRules {
   paused?: boolean | undefined
 }
 
-/** A change to the rules of a queue. Rules that you omit stay unchanged, and `null` removes a rule. */
+/** A change to the settings of a queue. Settings that you omit stay unchanged, and `null` restores the default. */
 export type QueueRulesChange = { [Rule in keyof QueueRules]?: QueueRules[Rule] | null }
 
 /** The options of `queue.send()`. */
@@ -141,8 +128,7 @@ export interface SendOptions {
   stickyGroup?: string | undefined
   /**
    * The deduplication id, with 1 to 1,024 characters. If several messages with the same id are sent within five minutes
-   * of the first, the queue delivers only one of them. For FIFO queues, see also `dedupScope`. A classic queue can
-   * forget ids beyond `limits.queueDedupMax`.
+   * of the first, the queue delivers only one of them. For FIFO queues, see also `dedupScope`.
    */
   dedupId?: string
   /** In a FIFO queue, whether `dedupId` applies within one message group or across the queue. Default: `group`. */
@@ -182,8 +168,7 @@ export interface ReceiveOptions {
   /** A selector, such as `region = 'eu'`. The call returns only matching messages. */
   where?: string | undefined
   /**
-   * How long to wait for the first message, in ms. Default: 0. On an empty queue, the call can take slightly longer,
-   * because it first gives the connected peers time to pass on their newest messages.
+   * How long to wait for the first message, in ms. Default: 0.
    */
   waitMs?: number
   /** Aborting this signal ends the wait. `receive` then rejects with the signal's reason. */
@@ -203,21 +188,15 @@ export interface Settling extends Pick<GroupRecord<unknown>, 'ack' | 'nack' | 'r
 export interface QueueRecord<T> extends GroupRecord<T>, Settling {
   /** Identifies this delivery. Pass it to `Queue.byReceipt` to acknowledge the message from any peer. */
   readonly receipt: string
-  /** When the message was first delivered, in ms since 1970. Undefined if that time is no longer known. */
+  /** When the message was first delivered, in ms since 1970. */
   readonly firstReceivedAt?: number | undefined
-}
-
-/** The options of `queue.migrate()`. */
-export interface MigrateOptions {
-  /** Called about once a second, with the number of messages that the log has so far. */
-  onProgress?: ((moved: number) => void) | undefined
 }
 
 /** The settings of a queue, and the number of its messages in each state. */
 export interface QueueStats {
   name: TopicName
   settings: GroupSettings
-  /** The number of unacknowledged messages that this peer stores: the sum of `ready`, `inFlight` and `delayed`. */
+  /** The number of unacknowledged messages: the sum of `ready`, `inFlight` and `delayed`. */
   records: number
   ready: number
   inFlight: number
@@ -226,16 +205,14 @@ export interface QueueStats {
   dead: number
 }
 
-/** The state of a queue as its consuming peers report it. A peer can read this summary without opening the queue. */
+/** A queue in a list. */
 export interface QueueSummary extends Pick<QueueStats, 'name' | 'settings' | 'inFlight' | 'delayed'> {
-  /** Set for a quorum queue or an SQS FIFO queue that is still classic, although the cluster has three members. */
-  shouldMigrate?: true
   /** The peers that receive or consume from the queue. See `GroupSummary.members`. */
   members: GroupSummary['members']
-  /** `records` and `ready` are undefined if this peer does not store the queue. */
+  /** `records` and `ready` are undefined while the queue has no leader. */
   records: number | undefined
   ready: number | undefined
-  /** The number of dead letters. Undefined if this peer does not store the dead-letter queue. */
+  /** The number of dead letters. Undefined while the dead-letter queue has no leader. */
   dead: number | undefined
 }
 
@@ -274,14 +251,12 @@ export interface Queue<T> {
   redrive(options?: { max?: number; to?: string; ids?: readonly string[] | undefined }): Promise<number>
   /** Counts the ready, in-flight, delayed and dead messages. */
   stats(): Promise<QueueStats>
-  /** Changes the given rules on all peers, and resolves with all rules of the queue. Rejects with `InvalidOption`. */
+  /** Changes the given settings on all peers, and resolves with those that are set. Rejects with `InvalidOption`. */
   configure(change?: QueueRulesChange): Promise<QueueRules>
   /**
-   * Moves a classic queue to a log, with its messages. Sends and deliveries wait meanwhile. The move goes on without
-   * the caller, and a second call waits for the same move. Rejects with `NoMajority` unless all members are running.
+   * Deletes the queue and its messages on all peers. The dead-letter queue remains, and so does a topic of the same
+   * name that has subscriptions or groups.
    */
-  migrate(options?: MigrateOptions): Promise<void>
-  /** Deletes the queue and its messages on all peers, like `Topic.delete`. The dead-letter queue remains. */
   delete(): Promise<void>
   /** Yields the queue's events from now on, until you end the iteration. See `Group.events`. */
   events(): AsyncIterable<GroupEvent>

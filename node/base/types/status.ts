@@ -209,8 +209,7 @@ export interface MeshPeer {
 /** The state of a record in one consumer group, as one member knows it. For a queue, `group` is `_queue`. */
 export interface RecordStanding {
   group: string
-  slot: number
-  /** The member that holds the record's slot, and is therefore responsible for delivering the record. */
+  /** The peer whose consumer holds the record. */
   holder?: PeerId
   /** How many times the record has been delivered. Applies only while the record is unacknowledged. */
   attempts: number
@@ -246,6 +245,10 @@ export type PeerEvent =
   | { type: 'friend-joined'; peer: PeerId; time: number }
   | { type: 'friend-left'; peer: PeerId; time: number; reason: string }
   | { type: 'refused'; address: string; time: number; reason: string }
+  /** A new queue has the name of a topic that has records. */
+  | { type: 'topic-taken'; topic: TopicName; reason: string; time: number }
+  /** A queue is being imported after an upgrade. `moved` counts the messages that its leader has taken over. */
+  | { type: 'importing'; queue: TopicName; moved: number; isDone: boolean; time: number }
   | { type: 'carrying'; topic: TopicName; time: number; because: 'subscribed' | 'carried' | 'keeper' | 'stored' }
   | { type: 'released'; topic: TopicName; time: number }
   /**

@@ -29,7 +29,6 @@ const tenant = z.strictObject({
 })
 const namespace = z.strictObject({
   name: text,
-  queueEngine: z.enum(['classic', 'log']).optional(),
   ...quotaOptions.shape,
   logDefaults: storedSettings.optional(),
 })
@@ -50,13 +49,12 @@ export function namespaceKinds({ users, tenancy, namespaces, logs }: DefinitionP
       defaults: { logDefaults: {} },
       list: async () =>
         (await namespaces.list())
-          .map(({ name, queueEngine, quota }) => ({ name, queueEngine, ...quota, logDefaults: defaults.of(name) }))
+          .map(({ name, quota }) => ({ name, ...quota, logDefaults: defaults.of(name) }))
           .filter(({ name, logDefaults, ...rest }) => name !== defaultNamespace || hasAny(logDefaults) || hasAny(rest)),
       find: async ({ name }, listed) => listed ?? (name === defaultNamespace ? { name } : undefined),
       check: ({ name }) => checkNamespace(name),
-      async put({ name, queueEngine, logDefaults, ...quota }, _, changed) {
+      async put({ name, logDefaults, ...quota }, _, changed) {
         await namespaces.create(name, quota)
-        if (changed.includes('queueEngine')) await namespaces.configure(name, { queueEngine })
         if (changed.includes('logDefaults')) await defaults.set(name, logDefaults)
       },
     }),

@@ -2,11 +2,13 @@
  * Exports the objects of the cluster as definitions, and applies such definitions. All definitions are checked before
  * the first change. Applying never deletes, and leaves the omitted settings as they are. See docs/start/definitions.md.
  */
+
 import { type ErrorCode, GrapevineError, isError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ApplyOptions, DefinitionChange } from '../../base/types.ts'
 import { checkNamespace } from '../../base/validate.ts'
 import { defaultNamespace } from '../../base/wire/namespace.ts'
+import { upgradedExport } from '../../upgrade/definitions.ts'
 import { namespaceKinds, userKinds } from './access.ts'
 import { forwardingKinds } from './forwarding.ts'
 import { Conflict, conflict, type Defined, type DefinitionParts, type Kind, type Lookup } from './kind.ts'
@@ -16,7 +18,7 @@ import { queueKinds } from './queues.ts'
 import { routingKinds } from './routing.ts'
 import { schemaKinds } from './schemas.ts'
 
-const format = 1
+const format = 2
 /** The sections in which `Lookup` searches. */
 const referenced = ['queues', 'exchanges', 'logs', 'users']
 
@@ -81,8 +83,8 @@ function sectionsIn(given: unknown, names: readonly string[]): Record<string, un
   if (typeof given !== 'object' || given === null || Array.isArray(given))
     throw optionError('definitions', `the definitions must be a map of sections: ${valid}`)
   // Keys that begin with `x-` can hold YAML's anchors.
-  const { format: its = format, ...sections } = given as Defined
-  if (its !== format) throw optionError('format', `format: this release reads only format ${format}`)
+  const { format: its = format, ...sections } = upgradedExport(given as Defined)
+  if (its !== format) throw optionError('format', `format: this release reads formats up to ${format}`)
   for (const [name, list] of Object.entries(sections).filter(([name]) => !name.startsWith('x-'))) {
     if (!names.includes(name)) throw optionError(name, `${name} is not a section: ${valid}`)
     if (list !== null && !Array.isArray(list)) throw optionError(name, `${name} must be a list`)

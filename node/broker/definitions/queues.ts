@@ -2,15 +2,12 @@
 import { z } from 'zod'
 import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { GroupSettings, QueueOptions, TopicName } from '../../base/types.ts'
+import type { TopicName } from '../../base/types.ts'
 import { NamePattern } from '../../base/wire/name-pattern.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
-import { queueGroup } from '../../messaging/group/settings.ts'
-import { attributesOf } from '../../messaging/queue/headers.ts'
 import { policyTargets, storedPolicy } from '../../messaging/queue/policies.ts'
 import { changedRetention } from '../../messaging/queue/retention.ts'
-import { deadLetterRouteOf, groupSettingsOf, type Rules, storedRules } from '../../messaging/queue/rules.ts'
-import { checkQueueOptions, defaultSettingsOf } from '../../messaging/queue/settings.ts'
+import { deadLetterRouteOf, type Rules, storedRules } from '../../messaging/queue/rules.ts'
 import {
   conflict,
   type DefinitionParts,
@@ -28,32 +25,36 @@ const protocols = ['amqp', 'jms', 'mqtt', 'sqs', 'sqs-tags'] as const
 /** The settings that such an entry repeats, so that its clients would go on seeing the old value. */
 const mirrored = `expiresMs delayMs maxLength maxBytes overflow maxPriority maxReceives deadLetter deadLetterQueue
   unusedMs autoDelete singleActive visibilityMs`.split(/\s+/)
-const options = z.object({
-  fifo: flag,
-  quorum: flag,
-  visibilityMs: z.number().optional(),
-  keepInFlight: flag,
-  keepDropped: flag,
-  strictPriority: flag,
-})
 const deadLetter = z
   .union([
     z.literal('drop'),
     z.strictObject({ exchange: text.optional(), route: z.string().optional(), onlyPersistent: flag }),
   ])
   .optional()
-const queue = z.strictObject({
+const exported = z.strictObject({
   ...inNamespace,
   ...storedRules.shape,
   name: text,
-  engine: z.enum(['classic', 'log']).optional(),
-  ...options.shape,
   deadLetter,
   deadLetterQueue: text.optional(),
-  paused: flag,
   protocols: z.partialRecord(z.enum(protocols), z.record(z.string(), z.json())).optional(),
 })
-type Queue = z.output<typeof queue>
+type Queue = z.output<typeof exported>
+
+/** A file may also name the place of dead letters as `peer.queue()` does. */
+const queue = exported
+  .extend({
+    deadLetter: z.union([deadLetter, text]),
+    dropDead: flag,
+    deadLetterExchange: text.optional(),
+    deadLetterRoute: z.string().optional(),
+  })
+  .transform(({ deadLetter, dropDead, deadLetterExchange: exchange, deadLetterRoute: route, ...rest }): Queue => {
+    const isQueue = typeof deadLetter === 'string' && deadLetter !== 'drop'
+    const named = isQueue ? { ...rest, deadLetterQueue: deadLetter } : ({ ...rest, deadLetter } as Queue)
+    if (dropDead) return { ...named, deadLetter: 'drop' }
+    return (exchange ?? route) === undefined ? named : { ...named, deadLetter: withoutUndefined({ exchange, route }) }
+  })
 
 const policy = z.strictObject({
   ...inNamespace,
@@ -106,17 +107,14 @@ export function queueKinds(parts: DefinitionParts): Record<string, Kind> {
     }),
     queues: kindOf(queue, {
       id: ['namespace', 'name'],
-      // As in RabbitMQ and SQS, no message becomes a dead letter by default.
-      defaults: { maxReceives: 0, keepPlace: true, locked: true },
-      fixed: ({ engine }) => (engine === 'log' ? ['engine', 'fifo'] : ['engine', 'fifo', 'quorum']),
-      list: () => Promise.all(queues.rules.catalog.names().map((stored) => definitionOf(parts, stored))),
-      // An export leaves out the options that follow from the defaults, the engine or a rule.
-      find: async ({ visibilityMs, quorum, strictPriority }, listed) =>
+      defaults: { locked: true },
+      fixed: () => ['fifo'],
+      list: () => queues.rules.catalog.names().map((stored) => definitionOf(parts, stored)),
+      // An export leaves out the settings that follow from a default or from another rule.
+      find: async ({ visibilityMs, strictPriority }, listed) =>
         listed && {
-          engine: 'classic' as const,
           ...(visibilityMs === limits.queueVisibilityMs && { visibilityMs }),
           ...withoutUndefined(listed),
-          ...(listed.engine === 'log' && { quorum }),
           ...(listed.maxPriority !== undefined && { strictPriority }),
         },
       check(wanted, current, _, changed) {
@@ -125,7 +123,6 @@ export function queueKinds(parts: DefinitionParts): Record<string, Kind> {
           throw conflict(stale, 'a client has declared the queue with another value: use a policy, or that protocol')
         const stored = storedOf(wanted.namespace, wanted.name)
         if (temporary.has(stored)) throw optionError('name', 'a temporary queue has this name')
-        checkQueueOptions(stored, { ...optionsOf(wanted), deadLetter: 'unused' })
         if (rulesOf(wanted).deadLetterQueue === stored) throw optionError('deadLetterQueue', 'it is the queue itself')
       },
       put: (wanted, current, changed) => put(parts, wanted, current, changed),
@@ -140,55 +137,21 @@ function withExchange<R extends Rules>(rules: R, convert: (exchange: string) => 
     : { ...rules, deadLetter: { ...route, exchange: convert(route.exchange) } }
 }
 
-async function settingsOf({ queues, groups }: DefinitionParts, stored: TopicName): Promise<GroupSettings | undefined> {
-  const known = queues.engines.logs.open(stored)?.settings ?? queues.memberOf(stored)?.options.settings
-  if (known !== undefined || !queues.rules.isOpened(stored)) return known
-  return (await groups.summary(stored, queueGroup, attributesOf))?.settings
-}
-
-/** An option that has the same meaning as a rule is written as that rule. */
-async function definitionOf(parts: DefinitionParts, stored: TopicName): Promise<Queue> {
-  const { catalog } = parts.queues.rules
-  const { engines } = parts.queues
-  const isOnLog = engines.logs.has(stored)
-  const usual: Record<string, unknown> = {
-    ...defaultSettingsOf(stored),
-    ...groupSettingsOf(stored, (each) => catalog.rulesOf(each)),
-  }
-  const settings = Object.entries((await settingsOf(parts, stored)) ?? {})
-  const isOwn = ([name, value]: [string, unknown]) => (value || 0) !== (usual[name] || 0)
-  const own: Partial<GroupSettings> = Object.fromEntries(settings.filter(isOwn))
-  const { maxReceives, keepPlace, maxLength, maxBytes } = own
-  const deadLetterQueue = own.deadLetter as TopicName | undefined
-  const rules: Rules = {
-    ...{ maxReceives: defaultSettingsOf(stored).maxReceives, keepPlace: false, locked: false },
-    ...((maxReceives ?? catalog.ownRulesOf(stored)?.maxReceives) === undefined && { hasDefaultReceives: true }),
-    ...withoutUndefined({ maxReceives, keepPlace, maxLength, maxBytes, deadLetterQueue }),
-    ...(own.dropDead && { deadLetter: 'drop' }),
-    ...catalog.ownRulesOf(stored),
-  }
-  const isFifo = own.type === 'key-shared'
+function definitionOf({ queues, routing }: DefinitionParts, stored: TopicName): Queue {
+  const { catalog } = queues.rules
+  const rules: Rules = { locked: false, ...catalog.ownRulesOf(stored) }
   const kept = protocols.flatMap((protocol) => {
     const text = catalog.settingsOf(stored, protocol)
     return text === undefined ? [] : [[protocol, JSON.parse(text)]]
   })
-  const isChosen =
-    engines.defaultOf(namespaceOf(stored)) ?? (!rules.locked && kept.length === 0 && (isFifo || own.quorum))
   return {
     namespace: namespaceOf(stored),
     name: catalog.nameOf(stored),
-    // Without an engine, the quorum queue of a lone peer gets a log in a cluster of three.
-    engine: isOnLog ? 'log' : isChosen ? 'classic' : undefined,
-    ...options.parse({ ...own, fifo: isFifo || undefined, quorum: isOnLog ? undefined : own.quorum }),
-    ...withExchange(storedRules.omit({ name: true }).parse(rules), (exchange) => parts.routing.nameOf(exchange)),
+    ...withExchange(storedRules.omit({ name: true }).parse(rules), (exchange) => routing.nameOf(exchange)),
+    fifo: queues.settingsNamed(stored).type === 'key-shared' || undefined,
     deadLetterQueue: rules.deadLetterQueue && catalog.nameOf(rules.deadLetterQueue),
-    paused: catalog.isPaused(stored) || undefined,
     protocols: kept.length > 0 ? Object.fromEntries(kept) : undefined,
   }
-}
-
-function optionsOf(wanted: Queue): QueueOptions {
-  return withoutUndefined(options.parse(wanted)) as QueueOptions
 }
 
 function rulesOf({ namespace, name, deadLetterQueue, ...rest }: Queue): Rules {
@@ -207,7 +170,6 @@ async function put(
 ): Promise<void> {
   const { catalog, usage } = queues.rules
   const stored = storedOf(wanted.namespace, wanted.name)
-  const asked = optionsOf(wanted)
   const rules = { ...rulesOf(wanted) }
   const isAlone = (field: string, other: string) => current && changed.includes(field) && !changed.includes(other)
   if (isAlone('maxReceives', 'hasDefaultReceives')) rules.hasDefaultReceives = undefined
@@ -215,18 +177,12 @@ async function put(
     const change = { ms: rules.expiresMs, beforeMs: current?.expiresMs, now: Math.floor(clock.now()) }
     rules.retention = changedRetention(rules.retention, change)
   }
-  const { engine, fifo: isFifo = false, protocols: { amqp } = {} } = wanted
-  const isStrict = Object(amqp?.arguments)['x-queue-type'] === 'quorum' || isFifo || wanted.quorum
-  await queues.engines.prepare(stored, { engine, isFifo, isStrict })
-  // Only a peer that has the queue open applies new rules to its group, and sends expired messages on in time.
-  if (Object.keys(asked).length > 0) await queues.queue(stored, { ...asked, codec: 'bytes' }).configure()
-  else if (queues.rules.isOpened(stored) || deadLetterRouteOf(rules)) await queues.openWithCurrentSettings(stored)
+  await queues.create(stored, { isFifo: wanted.fifo === true })
   // The rules come last, because rules that are older than a protocol's settings are derived from those.
   for (const [protocol, settings] of changed.includes('protocols') ? Object.entries(wanted.protocols ?? {}) : [])
     await (protocol === 'sqs-tags'
       ? queueRegistry.set(stored, protocol, JSON.stringify(settings))
       : catalog.declare(stored, rules, protocol, JSON.stringify(settings)))
   await catalog.changeRules(stored, () => rules)
-  if (changed.includes('paused')) await catalog.setPaused(stored, wanted.paused === true)
   usage.touch(stored)
 }

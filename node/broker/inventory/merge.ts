@@ -125,32 +125,27 @@ export class Merger {
       rates: ratesOf(flowsOf.get(storedName)?.map(({ counts }) => counts) ?? []),
       consumers: withRemainder(consumersOf.get(storedName)?.map(({ queue: _, ...each }) => each) ?? [], inFlight),
     })
-    const known = placement.known()
-    const away = members.entries.peers().filter((id) => members.cardOf(id) === undefined || members.isUnreachable(id))
-    const absent = away.filter((id) => members.entries.removalOf(id) !== 'done').length
     const names = new Set([...catalog.names(), ...logs.queues.names(), ...(byName.keys() as Iterable<TopicName>)])
     const durable = [...names]
       .filter((name) => !isOwn(name) && (logs.queues.has(name) || !placement.isDeleted(name)))
       .map((name): InventoryQueue => {
         const [log, row] = [logs.queues.catalog.find(name), rowOf(name)]
-        // A queue has no topic before its first message. But its topic may also be on the absent members only.
-        const isEmpty = log === undefined && !known.has(name) && absent < Math.max(1, placement.keepOf(name))
+        const isEmpty = log === undefined && !placement.has(name)
         const { ready, inFlight, delayed, bytes } =
           row ?? (isEmpty ? { ready: 0, inFlight: 0, delayed: 0, bytes: 0 } : {})
-        const deadLetterQueue = row?.deadLetter ?? queues.deadLetterOf(name)
+        const deadLetterQueue = row?.deadLetter ?? queues.settingsNamed(name).deadLetter
         const dead = rowOf(deadLetterQueue)
         return {
           namespace: namespaceOf(name),
           name: catalog.nameOf(name),
-          engine: log === undefined ? 'classic' : 'log',
+          isTemporary: false,
           backlog: ready === undefined ? undefined : ready + (inFlight ?? 0) + (delayed ?? 0),
           ...{ ready, inFlight, delayed, bytes, oldestAgeMs: row?.oldestAgeMs },
           ...(row?.isEstimate && { isEstimate: true }),
           deadLetterQueue,
-          shouldMigrate: queues.engines.shouldMigrate(name),
           deadLetters: dead === undefined ? 0 : dead.ready + dead.inFlight + dead.delayed,
           holdsDeadLetters: catalog.kindsOf(name).includes('dead-letters'),
-          isPaused: catalog.isPaused(name),
+          isPaused: catalog.rulesOf(name)?.paused === true,
           isOffline: log !== undefined && row === undefined && logs.isOffline(log.topic),
           maxLength: row?.maxLength ?? (catalog.rulesOf(name)?.maxLength || undefined),
           copies: this.#copiesOf(log?.topic ?? name),
@@ -160,10 +155,10 @@ export class Merger {
       })
     const inMemory = temporary.map(({ namespace, name, ready, inFlight, oldestAgeMs }): InventoryQueue => {
       const counts = { backlog: ready + inFlight, ready, inFlight, delayed: 0, bytes: 0, deadLetters: 0, copies: 1 }
-      const plain = { holdsDeadLetters: false, isPaused: false, isOffline: false, shouldMigrate: false }
+      const plain = { holdsDeadLetters: false, isPaused: false, isOffline: false }
       const unset = { maxLength: undefined, deadLetterQueue: undefined }
       const usage = usageOf(storedNameOf(namespace, name) ?? name)
-      return { namespace, name, engine: 'temporary', oldestAgeMs, ...counts, ...plain, ...unset, ...usage }
+      return { namespace, name, isTemporary: true, oldestAgeMs, ...counts, ...plain, ...unset, ...usage }
     })
     return sorted([...durable, ...inMemory])
   }

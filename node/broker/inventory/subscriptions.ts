@@ -1,7 +1,8 @@
 /** Describes the groups and named subscriptions of the topics that this peer stores, and the sessions of subjects. */
+
 import { limits } from '../../base/limits.ts'
 import { isOwn } from '../../base/wire/topic.ts'
-import { type GroupPlace, placeOf } from '../../messaging/group/control-topic.ts'
+import type { QueueLeader } from '../../messaging/lending/leader/leader.ts'
 import { topicOf } from '../../messaging/subject/parts.ts'
 import { expiryOf } from '../../messaging/subject/session-table.ts'
 import type { Space } from '../../messaging/subject/space.ts'
@@ -14,34 +15,31 @@ import { ageOf, type Row } from './rows.ts'
 const filtersMax = 20
 
 export function topicGroupRows(parts: InventoryParts): Promise<Row<'subscriptions'>[]> {
-  const { placement, groups, clock } = parts
-  const known = placement.known()
-  const places = new Map([...known].map((topic) => [topic, placeOf(topic)]))
-  for (const place of groups.places()) places.set(place.control, place)
+  const { placement, logs, clock } = parts
   const counts: (() => Promise<Row<'subscriptions'>[]>)[] = []
-  for (const place of places.values()) {
-    if (place === undefined || place.group.startsWith('_') || placement.isDeleted(place.control)) continue
-    const log = placement.isCarried(place.topic) ? placement.openedLog(place.topic) : undefined
-    if (log !== undefined) counts.push(() => groupRows(parts, place, log))
+  for (const { name, group } of logs.queues.catalog.all()) {
+    const leader = group && logs.queues.leaderNamed(name)
+    if (leader !== undefined) counts.push(() => groupRows(parts, leader))
   }
   for (const [topic, { log }] of placement.held())
-    if (!isOwn(topic) && placement.isCarried(topic) && known.has(controlTopicOf(topic)))
+    if (!isOwn(topic) && placement.isCarried(topic) && placement.has(controlTopicOf(topic)))
       counts.push(() => namedRows(parts, log))
   return countAll(clock, counts, (count) => count())
 }
 
-async function groupRows({ groups, clock, me }: InventoryParts, place: GroupPlace, log: TopicLog) {
-  const { backlog, oldestAt, members, settings, isEstimate } = await groups.backlogs.of(place, log, true)
-  if (settings === undefined) return []
+async function groupRows({ clock }: InventoryParts, leader: QueueLeader): Promise<Row<'subscriptions'>[]> {
+  const { feeder, queue } = leader
+  await leader.loaded
+  if (feeder === undefined || queue.group === undefined || !leader.isCurrent) return []
+  const { lag: backlog, oldestAt, members, isEstimate } = await leader.countGroup(feeder)
   const consumers = members.map(({ peer, inFlight }) => ({
     id: peer,
     peer,
     protocol: 'grapevine',
     unacknowledged: inFlight,
   }))
-  const rank = Number(members.some(({ peer }) => peer === me))
-  const counts = { backlog, done: log.endOffset - backlog, oldestAgeMs: ageOf(oldestAt, clock.now()) }
-  const about = { kind: 'group' as const, source: place.topic, name: place.group, rank, consumers }
+  const counts = { backlog, done: feeder.log.endOffset - backlog, oldestAgeMs: ageOf(oldestAt, clock.now()) }
+  const about = { kind: 'group' as const, source: queue.group.topic, name: queue.group.name, rank: 1, consumers }
   return [{ ...about, ...counts, ...(isEstimate && { isEstimate }) }]
 }
 

@@ -72,7 +72,7 @@ function queueStore({ logs, queues, clock }: LinkParts, end: End, name: TopicNam
       }),
       logs.deposits.inQueue(log, { name: depositorOf(end), isOrdered: false }),
     )
-  const sender = queues.engines.senderTo(name, codecOf('bytes'), logs.topics.gate)
+  const sender = queues.senderTo(name, codecOf('bytes'), logs.topics.gate)
   const mustAdmit = intake.mustAdmit(name, undefined)
   const send = async (parcel: Parcel) => {
     const { value, key } = parcel

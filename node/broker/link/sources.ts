@@ -34,7 +34,7 @@ export function storedOf({ namespace, channel }: End): TopicName {
   return storedNameOf(namespace, channel.names[0] as string) as TopicName
 }
 
-/** Creates a missing queue or log. A queue gets a log, which stores each message once, and no limit on deliveries. */
+/** Creates a missing queue or log. A source queue has no limit on deliveries. */
 export async function create(parts: ForwardParts, end: End, role: 'source' | 'destination'): Promise<void> {
   const { queues, logs, view } = parts
   const [{ kind }, name] = [end.channel, storedOf(end)]
@@ -44,8 +44,8 @@ export async function create(parts: ForwardParts, end: End, role: 'source' | 'de
   if (!isMissing()) return
   if (kind === 'log') return logs.log(name).create()
   queues.requireDurable(name)
-  const asked = role === 'source' ? { maxReceives: 0 } : {}
-  await queues.engines.create(name, { engine: 'log', isFifo: name.endsWith('.fifo') }, asked)
+  const queue = await queues.create(name, { isFifo: name.endsWith('.fifo') })
+  if (role === 'source') await queues.change(queue, { maxReceives: 0 })
 }
 
 /** Makes the source keep its messages for the link. `wanted` returns the channel's present filters. */

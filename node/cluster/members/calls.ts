@@ -1,18 +1,18 @@
 /**
- * Request-response calls between two peers, sent as JSON in the `call` frames of the friends protocol. An unanswered
+ * Request-response calls between two peers, sent in the `call` frames of the friends protocol. An unanswered
  * request is resent whenever the peers reconnect, so handlers must be idempotent.
  */
-import { z } from 'zod'
+
+import type { z } from 'zod'
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
-import { WireError } from '../../base/wire/error.ts'
-import { jsonOf } from '../../base/wire/json.ts'
-import { encodeFriendFrame } from '../../network/friends/frame.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Link } from '../../network/host/link.ts'
+import type { CallMessage } from './call-frames.ts'
+import { CallFrames } from './call-frames.ts'
 
 export interface CallsOptions {
   me: PeerId
@@ -26,23 +26,21 @@ export interface Subject<Request, Answer> {
   readonly name: string
   readonly request: z.ZodType<Request>
   readonly answer: z.ZodType<Answer>
+  /** Set if the handler takes long, and limits its open calls itself. They then leave room for the other calls. */
+  readonly isSlow?: true
 }
 
 interface Pending {
   readonly peer: PeerId
-  readonly frame: Uint8Array
+  readonly message: CallMessage
   settle(body: unknown): void
 }
-
-/**
- * A message with `subject` is a request, and a message without it is a response. A request without `id` gets no
- * response.
- */
-const envelope = z.object({ id: z.number().optional(), subject: z.string().optional(), body: z.unknown().optional() })
 
 export class Calls {
   readonly #options: CallsOptions
   readonly #handlers = new Map<string, (body: unknown) => Promise<unknown>>()
+  readonly #slow = new Set<string>()
+  readonly #frames: CallFrames
   readonly #pending = new Map<number, Pending>()
   #next: number | undefined
   #answering = 0
@@ -51,9 +49,11 @@ export class Calls {
 
   constructor(options: CallsOptions) {
     this.#options = options
+    this.#frames = new CallFrames(options.clock.tasks)
   }
 
   serve<R, A>(subject: Subject<R, A>, handler: (request: R) => Promise<A> | A): void {
+    if (subject.isSlow) this.#slow.add(subject.name)
     this.#handlers.set(subject.name, async (body) => handler(subject.request.parse(body)))
   }
 
@@ -70,13 +70,14 @@ export class Calls {
     const id = this.#next++
     const { promise, resolve } = Promise.withResolvers<unknown>()
     const giveUp = () => resolve(undefined)
-    const frame = frameOf({ id, subject: subject.name, body: request })
-    this.#pending.set(id, { peer, frame, settle: resolve })
+    const message = { id, subject: subject.name, body: request }
+    this.#pending.set(id, { peer, message, settle: resolve })
     signal.addEventListener('abort', giveUp)
     this.#dialling ??= clock.every(limits.backoffMsMin, () => this.#dial())
     const friends = this.#options.friends()
     friends.reach(peer)
-    friends.linkTo(peer)?.send(frame)
+    const link = friends.linkTo(peer)
+    if (link !== undefined) this.#frames.send(link, message, () => this.#pending.has(id))
     const body = await promise
     signal.removeEventListener('abort', giveUp)
     this.#pending.delete(id)
@@ -85,24 +86,25 @@ export class Calls {
 
   /** Sends a request that needs no response. */
   tell<R>(link: Link, subject: Subject<R, unknown>, request: R): void {
-    link.send(frameOf({ subject: subject.name, body: request }))
+    this.#frames.send(link, { subject: subject.name, body: request })
   }
 
   onLink(link: Link): void {
-    for (const { peer, frame } of this.#pending.values()) if (peer === link.peer) link.send(frame)
+    for (const [id, { peer, message }] of this.#pending)
+      if (peer === link.peer) this.#frames.send(link, message, () => this.#pending.has(id))
   }
 
   /** Handles an incoming request or response. Throws `WireError` if the message is malformed. */
   onMessage(link: Link, bytes: Uint8Array): void {
-    const message = jsonOf(bytes, envelope)
-    if (message === undefined) throw new WireError('a call is malformed')
+    const message = this.#frames.receive(link, bytes)
+    if (message === undefined) return
     const { id, subject, body } = message
     if (subject === undefined) {
       const pending = this.#pending.get(id ?? -1)
       if (pending?.peer === link.peer) pending.settle(body)
       return
     }
-    const respond = (answer: unknown) => id !== undefined && link.send(frameOf({ id, body: answer }))
+    const respond = (answer: unknown) => id !== undefined && this.#frames.send(link, { id, body: answer })
     this.#answer(subject, body).then(respond).catch(this.#options.clock.tasks.reporting('respond to a call'))
   }
 
@@ -114,15 +116,16 @@ export class Calls {
 
   /** Runs the handler. Resolves with undefined if it fails, or if nothing here serves the subject. */
   async #answer(subject: string, body: unknown): Promise<unknown> {
-    if (this.#isClosed || this.#answering >= limits.callsAnsweringMax) return undefined
-    this.#answering++
+    const weight = this.#slow.has(subject) ? 0 : 1
+    if (this.#isClosed || this.#answering + weight > limits.callsAnsweringMax) return undefined
+    this.#answering += weight
     try {
       return await this.#handlers.get(subject)?.(body)
     } catch (error) {
       this.#options.clock.tasks.report('answer a call', error, [isError, 'ZodError', ...diskErrors])
       return undefined
     } finally {
-      this.#answering--
+      this.#answering -= weight
     }
   }
 
@@ -132,8 +135,4 @@ export class Calls {
     this.#dialling?.cancel()
     this.#dialling = undefined
   }
-}
-
-function frameOf(message: z.infer<typeof envelope>): Uint8Array {
-  return encodeFriendFrame({ type: 'call', message: Buffer.from(JSON.stringify(message)) })
 }

@@ -1,4 +1,5 @@
 /** Stores the rules of queues in the registry, together with protocol-specific settings such as SQS tags. */
+
 import type { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
@@ -8,15 +9,14 @@ import { isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from './entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from './kind.ts'
 import type { Registry, WriteOptions } from './registry.ts'
-import { deletionsOf, type TopicRegistry } from './topics.ts'
+import { queueDeletionsOf, type TopicRegistry } from './topics.ts'
 
 export type TopicKind = NonNullable<TopicStatus['kinds']>[number]
 
 const queueEntries = 'queue/'
 /** The settings whose fields can be changed separately. */
 const settingFields = new Map<string, WriteOptions['fields']>([
-  ['rules', {}],
-  ['options', {}],
+  ['settings', {}],
   ['sqs', { maps: ['attributes', 'statements'] }],
   ['sqs-tags', {}],
 ])
@@ -27,7 +27,7 @@ export const queueKind: EntryKind = {
     const [queue = '', ...about] = path.split('/')
     return isTopicName(queue) && about.length === 1 ? undefined : invalidName
   },
-  deletionsOf: (path) => deletionsOf(path.split('/')[0] ?? ''),
+  deletionsOf: (path) => queueDeletionsOf(path.split('/')[0] ?? ''),
 }
 
 /** If the entry holds a setting of a queue, returns the queue and the name of the setting. */
@@ -63,7 +63,7 @@ export class QueueRegistry {
   }
 
   /**
-   * Returns one setting of a queue. `about` is the setting's name, such as `rules` or `sqs`. Returns undefined if the
+   * Returns one setting of a queue. `about` is the setting's name, such as `settings` or `sqs`. Returns undefined if the
    * setting does not exist, or if the queue was deleted after the setting was written.
    */
   get(queue: TopicName, about: string): string | undefined {
@@ -72,7 +72,7 @@ export class QueueRegistry {
 
   entry(queue: TopicName, about: string): Entry | undefined {
     const entry = this.#registry.live(entryNamesOf(about)(queue))
-    if (entry === undefined || entry.time <= this.#topics.deletedAt(queue)) return undefined
+    if (entry === undefined || entry.time <= this.#topics.queueDeletedAt(queue)) return undefined
     return this.#hasShape(entry, this.#shapes.get(about)) ? entry : undefined
   }
 
@@ -83,7 +83,7 @@ export class QueueRegistry {
 
   /** Returns when the queue was last deleted, or 0. */
   deletedAt(queue: TopicName): number {
-    return this.#topics.deletedAt(queue)
+    return this.#topics.queueDeletedAt(queue)
   }
 
   /**
@@ -100,7 +100,7 @@ export class QueueRegistry {
       const fields = isCreation ? undefined : settingFields.get(about)
       return this.#registry.put(`${queueEntries}${queue}/${about}`, value, after, { fields })
     }
-    const first = put(about, value, this.#topics.deletedAt(queue))
+    const first = put(about, value, this.#topics.queueDeletedAt(queue))
     // `put` applies the entry in memory before its first await. If the value is not there now, the write was refused.
     const written = this.entry(queue, about)
     const second = later !== undefined && written?.value === value ? [put(...later, written.time)] : []
@@ -110,7 +110,7 @@ export class QueueRegistry {
   /** The entry's value is the time of the last deletion that its author knew, so any other deletion ends the kind. */
   hasKind(topic: TopicName, kind: TopicKind): boolean {
     const known = this.get(topic, `kind.${kind}`)
-    return known !== undefined && Number(known) >= this.#topics.deletedAt(topic) && !this.isDeleted(topic)
+    return known !== undefined && Number(known) >= this.#topics.queueDeletedAt(topic) && !this.isDeleted(topic)
   }
 
   /** Stores a kind in the background. The user did not ask for the entry, so it must leave half the registry free. */
@@ -118,7 +118,7 @@ export class QueueRegistry {
     const registry = this.#registry
     if (this.hasKind(topic, kind) || this.isDeleted(topic) || registry.counts.live >= limits.registryEntriesMax / 2)
       return
-    const deletedAt = this.#topics.deletedAt(topic)
+    const deletedAt = this.#topics.queueDeletedAt(topic)
     const stored = registry.put(`${queueEntries}${topic}/kind.${kind}`, String(deletedAt), deletedAt)
     registry.tasks.run('store the kind of a topic', stored.then(this.#tell), operatingErrors)
   }

@@ -88,6 +88,9 @@ export const topicKinds: EntryKind[] = [
   { prefix: copyEntries, needsNoMajority: true, problemOf: problemIn(safeCopies), deletionsOf },
 ]
 
+/** Stands in place of a subscription's name, which has no `$`, when only the topic's queue is deleted. */
+const queueMark = '$queue'
+const queueDeletionNameOf = memoized((topic: TopicName) => `${goneEntries}${topic}/${queueMark}`)
 const deletionNameOf = memoized((topic: TopicName) => `${goneEntries}${topic}`)
 
 /** A deletion must be dated after the topic's newest record, even if the publisher's clock is ahead of ours. */
@@ -96,6 +99,8 @@ export interface RecordTimes {
   newestTime(topic: TopicName): number
   /** The same for the other peers that store the topic and answer in time. */
   newestElsewhere(topic: TopicName): Promise<number>
+  /** Returns the ids of the logs of the queue or group with this name, and optionally those of the topic's groups. */
+  logsOf(topic: TopicName, withGroups: boolean): string[]
 }
 
 export class TopicRegistry {
@@ -137,12 +142,24 @@ export class TopicRegistry {
     return deletedAt > 0 && (this.#registry.get(`${topicEntries}${topic}`)?.time ?? 0) <= deletedAt
   }
 
+  /** Returns the time in ms up to which a queue's settings and bindings are void, or 0. */
+  queueDeletedAt(queue: TopicName): number {
+    return Math.max(this.#registry.get(queueDeletionNameOf(queue))?.time ?? 0, this.deletedAt(queue))
+  }
+
+  /** Whether the latest deletion of this topic, queue or group names the log. */
+  deletesLog(name: TopicName, id: string): boolean {
+    const { value: ofTopic = '' } = this.#registry.get(deletionNameOf(name)) ?? {}
+    return ofTopic.includes(id) || this.#registry.get(queueDeletionNameOf(name))?.value.includes(id) === true
+  }
+
+  /** Deletes a queue, and leaves the topic of the same name. */
+  deleteQueue(queue: TopicName): Promise<void> {
+    return this.#delete(queue, 'queue')
+  }
+
   async delete(topic: TopicName): Promise<void> {
-    const waiting = this.#view.current()?.then(() => this.#records.newestElsewhere(topic))
-    const elsewhere = waiting === undefined ? 0 : await waiting
-    const settings = this.#registry.get(`${topicEntries}${topic}`)
-    const after = Math.max(this.#records.newestTime(topic), elsewhere, settings?.time ?? 0)
-    await this.#view.write(await this.#registry.put(`${goneEntries}${topic}`, '', after))
+    await this.#delete(topic, 'topic')
     await Promise.all(this.#hashedUnder(topic).map((control) => this.delete(control)))
   }
 
@@ -152,6 +169,15 @@ export class TopicRegistry {
     if (this.isDeleted(control) || this.settings(control).parent === parent) return
     const writing = this.#write(control, { parent }).then((entry) => this.#view.write(entry))
     this.#registry.tasks.run('name the topic of a group', writing, operatingErrors)
+  }
+
+  async #delete(topic: TopicName, kind: 'topic' | 'queue'): Promise<void> {
+    const waiting = this.#view.current()?.then(() => this.#records.newestElsewhere(topic))
+    const elsewhere = waiting === undefined ? 0 : await waiting
+    const settings = this.#registry.get(`${topicEntries}${topic}`)
+    const after = Math.max(this.#records.newestTime(topic), elsewhere, settings?.time ?? 0)
+    const name = kind === 'topic' ? deletionNameOf(topic) : queueDeletionNameOf(topic)
+    await this.#view.write(await this.#registry.put(name, this.#records.logsOf(topic, kind === 'topic').join(), after))
   }
 
   #hashedUnder(topic: TopicName): TopicName[] {
@@ -204,7 +230,19 @@ export class TopicRegistry {
 export function deletionOf({ name, time, author }: Entry): Deletion | undefined {
   if (!name.startsWith(goneEntries)) return undefined
   const [topic, subscription] = name.slice(goneEntries.length).split('/')
-  return { topic: topic as TopicName, subscription, time, by: author }
+  return subscription === queueMark ? undefined : { topic: topic as TopicName, subscription, time, by: author }
+}
+
+/** If the entry deletes a queue or group, alone or with its topic, returns that name. */
+export function deletedQueueOf({ name }: Entry): TopicName | undefined {
+  if (!name.startsWith(goneEntries)) return undefined
+  const [topic, subscription = queueMark] = name.slice(goneEntries.length).split('/')
+  return subscription === queueMark ? (topic as TopicName) : undefined
+}
+
+/** Like `deletionsOf`, for the entries of a queue. */
+export function queueDeletionsOf(queue: string): string[] {
+  return [`${goneEntries}${queue}/${queueMark}`, ...deletionsOf(queue)]
 }
 
 /** If the entry holds the settings of a topic, returns the name of that topic. */

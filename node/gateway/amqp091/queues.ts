@@ -111,8 +111,6 @@ function declarationOf({ namespace }: Scope, name: string, settings: QueueSettin
     kind: kindOf(name, settings, rules),
     rules,
     protocol,
-    ...(rules.isStream && { engine: 'log' }),
-    isStrict: settings.arguments['x-queue-type'] === 'quorum',
     settings: JSON.parse(JSON.stringify(settings, withBigInts)),
   }
 }
@@ -134,9 +132,7 @@ export async function checkSame(queue: BrokerQueue, asked: QueueSettings, vhost:
     return new AmqpError('PRECONDITION_FAILED', sentence)
   }
   if (has === undefined) {
-    const isQuorum = asked.arguments['x-queue-type'] === 'quorum'
     if (asked.arguments['x-queue-type'] === 'stream') throw refuse('x-queue-type', 'stream', 'classic')
-    if (isQuorum && (await queue.isDefinedAsClassic())) throw refuse('x-queue-type', 'quorum', 'classic')
     return
   }
   if (has.durable !== asked.durable) throw refuse('durable', asked.durable, has.durable)

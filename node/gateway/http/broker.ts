@@ -11,6 +11,7 @@ import type {
   ConsumeOptions,
   Group,
   GroupOptions,
+  GroupSettings,
   GroupSummary,
   Log,
   LogGroup,
@@ -98,7 +99,7 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
    * `holder` is any object that identifies the receiving client. `ApiBroker.held()` uses it to report how many records
    * each client has in flight.
    */
-  receive(options?: ReceiveOptions, holder?: object): Promise<BrokerRecord<T>[]>
+  receive(options?: ReceiveOptions, client?: { holder?: object }): Promise<BrokerRecord<T>[]>
   consume(options?: ConsumeOptions): AsyncIterable<BrokerRecord<T>>
   /** `isWanted` has an effect only if the peer runs in this process. */
   purge: PublicQueue<T>['purge']
@@ -108,7 +109,8 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
    * check. Publishing directly to the queue's topic does not include it.
    */
   hasRoom(): Promise<boolean>
-  stepMigration: PublicQueue<T>['stepMigration']
+  /** Creates the queue unless it exists. */
+  open(): Promise<{ settings: Pick<GroupSettings, 'type'> }>
   /** `user` has an effect only if the peer runs in this process. */
   push: PublicQueue<T>['push']
   /**
@@ -185,10 +187,6 @@ export interface ApiBroker {
   addSchedule(message: AddressedMessage, schedule: Schedule, user: string | undefined): Promise<string>
   /** Whether a dead-letter topic exists. Looking into a missing one would create a queue. */
   hasDeadLetters(topic: string): Promise<boolean>
-  /** Throws `InvalidTopic` if a temporary queue has the name. */
-  requireDurable(queue: TopicName): void
-  /** Records that the topic is a queue. */
-  onSent(queue: TopicName): void
   /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
   withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
   /**
@@ -251,8 +249,6 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
       if (hasWildcard(on) || local.broker?.catalog.kindsOf(on as TopicName).length !== 0) return true
       return (await peer.topics()).some(({ name }) => name === on)
     },
-    requireDurable: (queue) => local.broker?.requireDurable(queue),
-    onSent: (queue) => local.broker?.intake.onSent(queue),
     withRules: (on, records) => local.broker?.intake.withRules(on, records) ?? records,
     roomCheckOf: (on) => {
       const intake = local.broker?.intake

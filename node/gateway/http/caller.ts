@@ -71,7 +71,7 @@ export class Caller implements Permit {
   admit(need: Need, input: unknown, bytes = 0): Finish {
     const charges: Charges = { unpaidBytes: bytes, reserved: new Map(), targets: [] }
     const finish: Finish = (hasSucceeded) => {
-      if (hasSucceeded) for (const queue of charges.targets) this.#user?.broker.intake.onSent(queue)
+      if (hasSucceeded) for (const queue of charges.targets) this.#user?.broker.declareQueue(queue)
       for (const release of charges.reserved.values()) release()
     }
     this.#charges = charges
@@ -205,10 +205,9 @@ export class Caller implements Permit {
     if (this.#user === undefined || this.#charges === undefined) return
     const [{ broker }, { reserved }, stored] = [this.#user, this.#charges, this.#text(given) as TopicName]
     if (reserved.has(stored) || (mayBeTemporary && broker.isTemporary(stored))) return
-    const isNew = !broker.catalog.has(stored)
-    if (!isNew && this.#mayOpen(broker, stored)) return
+    if (broker.catalog.has(stored)) return
     this.require('configure', stored)
-    if (isNew) reserved.set(stored, broker.reserveQueue(stored))
+    reserved.set(stored, broker.reserveQueue(stored))
   }
 
   requireTopic(given: unknown): void {
@@ -242,10 +241,8 @@ export class Caller implements Permit {
     return id && this.#user?.broker.logNameOf(id)
   }
 
-  /** A queue that was only sent to does not count for a mere viewer, because opening it decides whether it is FIFO. */
-  #mayOpen({ catalog, engines }: Broker, stored: TopicName): boolean {
-    const [guard, name] = [this.#guardOf(namespaceOf(stored)), nameOf(stored)]
-    return guard.may('read', name) || guard.may('write', name) || catalog.isSettled(stored) || engines.logs.has(stored)
+  wouldChange(queue: unknown, settings: object): boolean {
+    return this.#user?.broker.wouldChange(this.#text(queue) as TopicName, settings) ?? true
   }
 
   #guardOf(namespace: string): Guard {

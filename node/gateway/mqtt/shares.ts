@@ -113,10 +113,8 @@ export class Shares {
     const [name, filter] = [queueNameOf(topic), filterIn(topic)]
     const isWanted = () => !this.#isClosed && this.#shares.get(topic) === share
     const rules = { deadLetter: 'drop', keepPlace: true, maxReceives: 0 } as const
-    // Only the classic engine can pass over the messages that a subscriber may not read.
     const { queue } = await scope.queues.declare(name, {
       kind: 'durable',
-      engine: 'classic',
       rules,
       protocol: 'mqtt',
       settings: {},

@@ -32,7 +32,7 @@ export async function firstSent(
   const { dedupId, dedupScope, groupId } = sent
   // A space is a safe separator, because ids cannot contain spaces.
   const id = `${name}/${settings.createdMs}/${dedupScope === 'group' ? `${groupId} ` : ''}${dedupId}`
-  const first = await core.duplicateOf(own.receipt, { dedupId, dedupScope, groupId })
+  const first = await core.duplicateOf(own.receipt)
   const sequence = first?.headers[sqsHeaders.sequence]
   const known = first === undefined ? sends.get(id) : undefined
   if (known !== undefined) return known

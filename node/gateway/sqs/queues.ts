@@ -5,10 +5,9 @@
  */
 
 import { z } from 'zod'
-import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
-import type { Peer, QueueOptions, TopicName } from '../../base/types.ts'
+import type { Peer, QueueRulesChange, TopicName } from '../../base/types.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { isOwn, isTopicName } from '../../base/wire/topic.ts'
 import type { User } from '../../broker/permissions.ts'
@@ -129,7 +128,7 @@ export class Queues {
     // A queue that another protocol has deleted and created again has no `createdMs`.
     const deletedAt = this.#registry.deletedAt(name as TopicName)
     if (handle === undefined || handle.createdMs !== createdMs || handle.deletedAt !== deletedAt)
-      handle = { core: this.#openExisting(name, createdMs), createdMs, deletedAt, checkedAt: 0 }
+      handle = { core: this.#open(name), createdMs, deletedAt, checkedAt: 0 }
     if (!isKnown) handle.checkedAt = this.clock.now()
     this.#handles.set(name, handle)
     try {
@@ -146,8 +145,7 @@ export class Queues {
   /** Returns the names of all queues, sorted. */
   async names(): Promise<string[]> {
     const known = await this.#peer.queues()
-    // Hide a default dead-letter queue (`NAME.dead`) while it is empty. The core opens one for every queue, even if
-    // there are no dead letters.
+    // Hide a default dead-letter queue (`NAME.dead`) while it is empty.
     const used = known.filter(({ name, records }) => !name.endsWith('.dead') || records).map(({ name }) => name)
     const isOfSns = (name: string) => nameOf(name).startsWith(httpQueuePrefix) && !name.endsWith('.dead')
     return [...new Set<string>([...this.#catalog.declared(), ...used])].filter((name) => !isOfSns(name)).sort()
@@ -174,19 +172,18 @@ export class Queues {
   }
 
   async #add(name: string, asked: Attributes, tags: Record<string, string>): Promise<void> {
-    const isFifo = isFifoName(name)
-    await this.#broker.engines.prepare(name as TopicName, { isFifo, isStrict: isFifo })
+    await this.#broker.createQueue(name as TopicName, isFifoName(name))
     const attributes = withChanges(this.unmet.isStrict ? { SqsManagedSseEnabled: 'false' } : {}, asked)
     const now = this.clock.now()
     await this.#save(name, { attributes, createdMs: now, changedMs: now, isNew: true }, asked)
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
-    await this.#open(name, coreOptionsOf(name, attributes))
+    await this.#configure(name, coreOptionsOf(name, attributes))
   }
 
   /** The creator stores the attributes before the core gets them. It may be between these steps, or have died there. */
   async #finishCreation({ name, core }: SqsQueue): Promise<void> {
     const { isNew, attributes } = this.#settingsOf(name) ?? unset
-    if (isNew && !core.backend.settings.keepInFlight) await this.#open(name, coreOptionsOf(name, attributes))
+    if (isNew && !core.backend.settings.keepInFlight) await this.#configure(name, coreOptionsOf(name, attributes))
   }
 
   /** A queue from a link or from definitions takes the attributes that it lacks, and must agree in the others. */
@@ -227,22 +224,19 @@ export class Queues {
 
   /** `edited` holds the statements in which `changes.Policy` differs. Without it, a policy replaces all statements. */
   async change(queue: SqsQueue, changes: Attributes, edited?: Statements): Promise<void> {
-    const { name, core } = queue
+    const { name } = queue
     checkAttributes(name, changes, this.unmet)
     checkTogether(queue.settings.attributes, changes)
     await this.#checkPolicies(name, changes)
     const attributes = await this.#store(name, changes, edited)
     if (changes.VisibilityTimeout === undefined && changes.RedrivePolicy === undefined) return
     // Pass only the changed options, because the others would undo a concurrent change.
-    const changed = ({ visibilityMs, maxReceives, deadLetter }: Omit<QueueOptions, 'codec'>) => ({
+    const { visibilityMs, maxReceives, deadLetter } = coreOptionsOf(name, attributes)
+    await this.#configure(name, {
+      keepInFlight: true,
       ...(changes.VisibilityTimeout !== undefined && { visibilityMs }),
-      ...(changes.RedrivePolicy !== undefined && { maxReceives, ...(deadLetter !== undefined && { deadLetter }) }),
+      ...(changes.RedrivePolicy !== undefined && { maxReceives, deadLetter }),
     })
-    // The core applies the options of `#open` only if they differ from the options of this peer's previous call. Our
-    // new options may equal those previous options, even though another peer has changed the queue in between. So open
-    // the queue with its current settings first. The core then treats the second call as a change.
-    await this.#open(name, changed((await core.stats()).settings))
-    await this.#open(name, { keepInFlight: true, ...changed(coreOptionsOf(name, attributes)) })
   }
 
   /** Stores a change, and returns all attributes. A write is not visible at once, so this waits for earlier writes. */
@@ -276,7 +270,7 @@ export class Queues {
 
   /** Drops the cached data of deleted queues, whichever peer or protocol deleted them. Call this every few seconds. */
   forgetDeleted(): void {
-    for (const name of this.#handles.keys()) if (this.#registry.isDeleted(name as TopicName)) this.#handles.delete(name)
+    for (const name of this.#handles.keys()) if (!this.#catalog.has(name as TopicName)) this.#handles.delete(name)
     for (const name of this.#parsed.keys())
       if (this.#registry.get(name as TopicName, settingsEntry) === undefined) this.#parsed.delete(name)
     this.sends.forgetOld()
@@ -313,7 +307,7 @@ export class Queues {
 
   /** Returns the expiry options for a message that is sent to the queue now. Throws `QueueDoesNotExist`. */
   expiryOf(name: string): { expiresMs: number; expiresDead?: number } {
-    if (this.#registry.isDeleted(name as TopicName)) throw noQueue()
+    if (!this.#catalog.has(name as TopicName)) throw noQueue()
     const dead = this.#deadMs(name, this.#settingsOf(name) ?? unset)
     return { expiresMs: this.retentionMs(name), ...(dead !== undefined && { expiresDead: dead }) }
   }
@@ -383,29 +377,16 @@ export class Queues {
       throw invalid('RedrivePolicy', text, 'The RedriveAllowPolicy of the dead-letter queue does not allow this queue.')
   }
 
-  /**
-   * `#open` takes a queue's type from its name. A queue that SQS did not create may have any type, so the core opens it
-   * first. The exception is a name with `.fifo`: if nobody has opened that queue yet, it must become a FIFO queue.
-   */
-  async #openExisting(name: string, createdMs: number): Promise<PolledQueue> {
-    if (createdMs === 0 && !isFifoName(name)) await this.#broker.openQueue(name as TopicName)
-    return this.#open(name, {})
+  /** A queue that another protocol has only declared gets its type from its name. */
+  async #open(name: string): Promise<PolledQueue> {
+    await this.#broker.createQueue(name as TopicName, isFifoName(name))
+    const queue = polledQueueOf(this.#peer, name, {})
+    await queue.open()
+    return queue
   }
 
-  /** Opens the queue in the core, which creates the queue if it does not exist. */
-  async #open(name: string, options: Omit<QueueOptions, 'codec'>): Promise<PolledQueue> {
-    const open = async (more: Omit<QueueOptions, 'codec'>) => {
-      const queue = polledQueueOf(this.#peer, name, { ...options, ...more })
-      await queue.browse({ max: 0 })
-      return queue
-    }
-    try {
-      return await open({ fifo: isFifoName(name) })
-    } catch (error) {
-      if (!isError(error, 'GroupConflict')) throw error
-      const { type, quorum } = error.data.has
-      return open({ fifo: type === 'key-shared', quorum })
-    }
+  async #configure(name: string, change: QueueRulesChange): Promise<void> {
+    await polledQueueOf(this.#peer, name, {}).configure(change)
   }
 }
 
@@ -414,7 +395,7 @@ export function attributesOf({ name, settings, rules }: SqsQueue): Attributes {
   return { ...usualOf(name), ...withRules(settings.attributes, rules) }
 }
 
-function coreOptionsOf(name: string, stored: Attributes): Omit<QueueOptions, 'codec'> {
+function coreOptionsOf(name: string, stored: Attributes): QueueRulesChange {
   const attributes = { ...usualOf(name), ...stored }
   const policy = redrivePolicyOf(name, attributes.RedrivePolicy)
   // If the queue has no redrive policy, its messages are redelivered until they expire. A policy is ignored if it names

@@ -32,7 +32,11 @@ export async function receiveMessage(call: Call): Promise<object> {
   if (room === 0) return {}
   const how = { max: Math.min(max, room), waitMs: leftMs, signal, runs: queue.isFifo }
   // The leader of a queue on a log also knows the attempts that were made through other peers.
-  const records = await queue.core.receive(how, holder, isKnown ? undefined : attempt)
+  const records = await queue.core.receive(how, {
+    holder,
+    attemptId: isKnown ? undefined : attempt,
+    defaults: 'unlimited',
+  })
   const returnAll = () => {
     for (const record of records) record.returnUnused()
   }

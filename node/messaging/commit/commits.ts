@@ -12,12 +12,11 @@ import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Random, Timer } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
-import type { TopicName } from '../../base/types.ts'
 import { checkTexts } from '../../base/validate.ts'
 import { recordSize } from '../../base/wire/body.ts'
-import { commitsTopic, isLogFeed } from '../../base/wire/topic.ts'
+import { commitsTopic } from '../../base/wire/topic.ts'
 import type { Joining } from '../../cluster/members/joining.ts'
-import { Effects, type EffectsOptions } from './effects.ts'
+import { Effects, type EffectsOptions, isLent } from './effects.ts'
 import { Finisher, type FinisherOptions } from './finisher.ts'
 import {
   type Commit,
@@ -47,8 +46,6 @@ export interface CommitsOptions extends EffectsOptions, Omit<FinisherOptions, 'e
   random: Random
   isMemory: boolean
   joining: Pick<Joining, 'refusal'>
-  /** Undefined unless the queue is classic and has a quorum. */
-  reachesMajority(queue: TopicName): Promise<boolean> | undefined
 }
 
 export class Commits {
@@ -77,7 +74,7 @@ export class Commits {
     if (recovered !== undefined) this.#recovery = waitAtMost(this.#options.clock, limits.commitRecoveryMs, recovered)
   }
 
-  /** Queues wait for this promise before they deliver, so that a restart does not redeliver a committed message. */
+  /** An import waits for this promise, so that it takes over no message that a commit has acknowledged. */
   get recovery(): Promise<void> | undefined {
     return this.#recovery
   }
@@ -108,12 +105,8 @@ export class Commits {
       checkTexts(write)
       recordSize(write)
     }
-    // A lease outlasts the start of a network partition, but the majority would redeliver before it saw the commit.
-    const inputs = new Set(writes.length > 0 ? receiptsOf(acks).map(({ queue }) => queue) : [])
-    const reaching = [...inputs].flatMap((queue) => this.#options.reachesMajority(queue) ?? [])
-    if (reaching.length > 0 && (await Promise.all(reaching)).includes(false)) throw aborted()
     if (!acks.every((each) => each.isHeld())) throw aborted()
-    const isReserved = ({ receipt }: CommitAck) => receipt !== undefined && isLogFeed(receipt.receipt.slice(0, 32))
+    const isReserved = ({ receipt }: CommitAck) => receipt !== undefined && isLent(receipt)
     const own = acks.filter((each) => !isReserved(each))
     const commit = { writes, acks: receiptsOf(own), reserved: receiptsOf(acks.filter(isReserved)) }
     const applying = this.#applyDirectly(commit, own) ?? this.#applyThroughJournal(commit, own)
@@ -131,13 +124,12 @@ export class Commits {
     await this.#record().catch(this.#options.clock.tasks.reporting('record finished commits', operatingErrors))
   }
 
-  /** Returns undefined unless the commit is atomic by itself, because it needs only one batch or control message. */
+  /** Returns undefined unless the commit is atomic by itself, because it needs only one batch or one call. */
   #applyDirectly({ writes, acks, reserved }: Commit, own: readonly CommitAck[]): Promise<boolean> | undefined {
     const ackAll = () => Promise.all(own.map((each) => each.ack())).then(() => true)
     const [[write], receipts] = [writes, [...acks, ...reserved]]
     if (write === undefined) {
-      if (receipts.length > limits.groupWorkMax || new Set(receipts.map(({ queue }) => queue)).size > 1)
-        return undefined
+      if (receipts.length > limits.logLoansMax || new Set(receipts.map(({ queue }) => queue)).size > 1) return undefined
       if (reserved.length === 0) return ackAll()
       return this.#effects.step(this.#nextId(), 'ack', reserved).then((isAcked) => isAcked && ackAll())
     }

@@ -2,8 +2,10 @@ import { limits } from '../../base/limits.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
+import { isLogFeed } from '../../base/wire/topic.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
-import type { CommitStep, LogBackend } from '../queue/backend.ts'
+import type { CommitStep } from '../lending/calls.ts'
+import type { LogQueue } from '../lending/client/queue.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { PublicTopic } from '../topic/topic.ts'
 import type { Topics } from '../topic/topics.ts'
@@ -11,9 +13,11 @@ import { type CommitId, type QueueReceipt, textOf, type Write } from './format.t
 
 export interface EffectsOptions {
   topics: Topics
-  registry: Pick<TopicRegistry, 'deletedAt'>
+  registry: Pick<TopicRegistry, 'queueDeletedAt'>
   /** Returns the object that settles the queue's receipts, or undefined if the queue no longer exists. */
-  openQueue(name: TopicName): Promise<(Pick<LogBackend, 'finish'> & Partial<Pick<LogBackend, 'commit'>>) | undefined>
+  openQueue(name: TopicName): Promise<Pick<LogQueue, 'finish' | 'commit'> | undefined>
+  /** Acknowledges a message that was delivered before its queue had a log. */
+  finishStored(queue: TopicName, receipt: string): Promise<void>
   isOnLog(name: TopicName): boolean
 }
 
@@ -65,14 +69,16 @@ export class Effects {
   async step(id: CommitId, step: CommitStep, some: readonly QueueReceipt[]): Promise<boolean> {
     const queue = some[0] && (await this.#options.openQueue(some[0].queue))
     const receipts = some.map(({ receipt }) => receipt)
-    return queue?.commit?.(textOf(id), step, receipts) ?? true
+    return queue?.commit(textOf(id), step, receipts) ?? true
   }
 
   /** Acknowledges the messages, even if they have been requeued or redelivered in the meantime. */
   async acknowledge(acks: readonly QueueReceipt[]): Promise<void> {
     for (const [name, some] of Map.groupBy(acks, ({ queue }) => queue)) {
-      const queue = await this.#options.openQueue(name)
-      await Promise.all(some.map(({ receipt }) => queue?.finish(receipt)))
+      const { lent = [], stored = [] } = Object.groupBy(some, (each) => (isLent(each) ? 'lent' : 'stored'))
+      await Promise.all(stored.map(({ receipt }) => this.#options.finishStored(name, receipt)))
+      const queue = lent.length > 0 ? await this.#options.openQueue(name) : undefined
+      await Promise.all(lent.map(({ receipt }) => queue?.finish(receipt)))
     }
   }
 
@@ -83,7 +89,7 @@ export class Effects {
   async missing(writes: readonly Write[], since: number): Promise<Write[]> {
     const missing: Write[] = []
     for (const [topic, some] of Map.groupBy(writes, (write) => write.topic)) {
-      if (this.#options.registry.deletedAt(topic) > since) continue
+      if (this.#options.registry.queueDeletedAt(topic) > since) continue
       const left = new Map(some.map((write) => [write.headers[sendHeaders.dedup], write]))
       // If a peer that stores the topic does not answer, a duplicate is better than an unfinished commit.
       // The leader of a log drops the duplicates itself.
@@ -100,4 +106,9 @@ export class Effects {
       if (batch.length === 0 || left.size === 0) return
     }
   }
+}
+
+/** Whether the leader of a log has issued the receipt. */
+export function isLent({ receipt }: QueueReceipt): boolean {
+  return isLogFeed(receipt.slice(0, 32))
 }

@@ -2,7 +2,7 @@
 import { deadLetterHeaders } from '../../base/message/headers.ts'
 import type { Message, TopicName } from '../../base/types.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
-import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
+import { appendDeadLetter } from '../lending/dead-letter.ts'
 import { codecOf } from '../topic/codec.ts'
 import type { Topics } from '../topic/topics.ts'
 import { FlowBlocked, type Source } from './forwarder.ts'

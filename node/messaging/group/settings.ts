@@ -1,23 +1,20 @@
-/** The settings that all members of a group share: their defaults, validation and conflicts. */
+/** The options of a consumer group: their defaults, validation and conflicts. */
+
 import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { checkWhere } from '../../base/message/where.ts'
-import type { GroupOptions, GroupPosition, GroupSettings, TopicName } from '../../base/types.ts'
+import type { TopicName } from '../../base/types/common.ts'
+import type { GroupOptions, GroupPosition, GroupSettings, GroupType } from '../../base/types/group.ts'
+import type { QueueRulesChange } from '../../base/types/queue.ts'
 import { checkObject, checkOptions, invalidOption } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
 import { groupNameMax, hasWildcard, parseTopic } from '../../base/wire/topic.ts'
 
-/** The name of the group that turns a topic into a queue. Applications cannot use this name. */
+/** Stands for the group in the places that name a queue's messages, such as dead letters and errors. */
 export const queueGroup = '_queue'
 
 export const groupTypes = ['shared', 'key-shared', 'exclusive', 'failover'] as const
-
-export const commonShape = {
-  maxReceives: z.int().min(0).max(1_000).default(5).describe('takes a whole number from 0 (no limit) to 1,000'),
-  deadLetter: z.string().optional().describe('takes the name of a topic'),
-  quorum: z.boolean().default(false).describe('takes true or false'),
-}
 
 const position = z.union([z.enum(['earliest', 'latest']), z.date()])
 const positionText = "takes 'earliest', 'latest' or a Date"
@@ -26,63 +23,32 @@ export const leaseShape = z
   .number()
   .min(limits.groupLeaseMsMin)
   .max(limits.groupLeaseMsMax)
-  .default(limits.groupLeaseMs)
   .describe(`takes milliseconds from ${limits.groupLeaseMsMin} to ${limits.groupLeaseMsMax}`)
+
+export const receivesShape = z.int().min(0).max(1_000).describe('takes a whole number from 0 (no limit) to 1,000')
 
 const shape = z.strictObject({
   type: z
     .enum(groupTypes)
-    .default('shared')
+    .optional()
     .describe(`takes one of ${groupTypes.join(', ')}`),
-  leaseMs: leaseShape,
-  ...commonShape,
+  leaseMs: leaseShape.optional().describe(leaseShape.description as string),
+  maxReceives: receivesShape.optional().describe(receivesShape.description as string),
+  deadLetter: z.string().optional().describe('takes the name of a topic'),
   where: z.string().optional().describe('takes a selector'),
   from: position.default('latest').describe(positionText),
 })
 
-/**
- * The settings that can change after a group is created. Members may briefly disagree on them. That is safe, because
- * only the holder of a slot applies them to the slot's records.
- */
-const changeableSettings = [
-  'visibilityMs',
-  'maxReceives',
-  'deadLetter',
-  'keepInFlight',
-  'keepPlace',
-  'dropDead',
-  'keepDropped',
-  'strictPriority',
-  'maxLength',
-  'maxBytes',
-  'overflow',
-] as const
-export type GroupChange = Partial<Pick<GroupSettings, (typeof changeableSettings)[number]>>
-/** The settings that are fixed when a group is created, because all members must agree on them. */
-const fixedSettings = ['type', 'leaseMs', 'quorum', 'where'] as const
-
 const groupName = new RegExp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,${groupNameMax - 1}}$`)
 
-/** The rules of a queue that hold deliveries back. */
-export interface Pacing {
-  /** A queue that has moved to a log is paused for good. */
-  isPaused(): boolean
-  hasMoved(): boolean
-  /** Returns the delay after the failure of this delivery attempt. */
-  backoffMs(attempt: number): number
-}
-
 export interface CheckedGroupOptions {
-  /** The settings to use if the group is new. If the group already exists, only the settings in `asked` are changed. */
-  settings: GroupSettings
-  asked: GroupChange
-  /** Where a new group starts. If this is a function, it is called only when the group is new. */
-  from: GroupPosition | (() => Promise<GroupPosition>)
-  pacing?: Pacing
-  /** True if the caller does not know the group's fixed settings, and tries again after a `GroupConflict`. */
-  isGuess?: boolean
-  /** Called when this peer has opened the group. */
-  onOpened?(): void
+  /** These two are fixed when the group is created. Undefined accepts what the group has. */
+  readonly type: GroupType | undefined
+  readonly where: string | undefined
+  /** The other settings, as the group's queue stores them. */
+  readonly asked: QueueRulesChange
+  /** Where a new group starts. A function is called only when the group is new. */
+  readonly from: GroupPosition | (() => Promise<GroupPosition>)
 }
 
 export function checkGroupOptions(topic: TopicName, name: string, options: GroupOptions): CheckedGroupOptions {
@@ -90,26 +56,10 @@ export function checkGroupOptions(topic: TopicName, name: string, options: Group
     const sentence = `is ${shown(name)}: a group name must have 1 to ${groupNameMax} characters from A-Z a-z 0-9 _ -, and start with a letter or a digit`
     throw invalidOption('name', sentence)
   }
-  const { type, leaseMs, maxReceives, deadLetter, quorum, from, where } = checkOptions(shape, options)
-  const settings = {
-    type,
-    leaseMs,
-    visibilityMs: leaseMs,
-    maxReceives,
-    deadLetter: checkDeadLetter(topic, deadLetter),
-    quorum,
-    ...(checkWhere(where) && { where }),
-  }
-  return { settings, asked: requestedChanges(options, settings), from }
-}
-
-/**
- * Returns the settings that the caller specified in `given` and that can be changed on an existing group. The values
- * are taken from `settings`, where they have already been validated.
- */
-export function requestedChanges(given: GroupChange, settings: GroupSettings): GroupChange {
-  const names = changeableSettings.filter((name) => given[name] !== undefined)
-  return Object.fromEntries(names.map((name) => [name, settings[name]]))
+  const { type, leaseMs: visibilityMs, maxReceives, deadLetter, from, where } = checkOptions(shape, options)
+  checkDeadLetter(topic, deadLetter)
+  const given = Object.entries({ visibilityMs, maxReceives, deadLetter }).filter(([, value]) => value !== undefined)
+  return { type, where: checkWhere(where) && where, asked: Object.fromEntries(given), from }
 }
 
 export function receivesMaxOf({ maxReceives }: Pick<GroupSettings, 'maxReceives'>): number {
@@ -148,31 +98,16 @@ export function checkNackOptions(options: { delayMs?: number | undefined }): { d
   return checkOptions(nackShape, options)
 }
 
-/**
- * Returns a `GroupConflict` error if a fixed setting, such as `type`, differs between the request and the existing
- * group.
- */
-export function conflictOf(
+/** Throws `GroupConflict` if the group has another `type` or `where` than the caller has given. */
+export function checkFixed(
   place: { topic: TopicName; group: string },
-  asked: GroupSettings,
+  given: CheckedGroupOptions,
   has: GroupSettings,
-): GrapevineError<'GroupConflict'> | undefined {
-  // A member without `where` adopts the group's selector.
-  const names = fixedSettings.filter((name) => asked[name] !== undefined && asked[name] !== has[name])
-  if (names.length === 0) return undefined
+): void {
+  const names = (['type', 'where'] as const).filter((name) => given[name] !== undefined && given[name] !== has[name])
+  if (names.length === 0) return
+  const asked: GroupSettings = { ...has, ...Object.fromEntries(names.map((name) => [name, given[name]])) }
   const shown = (settings: GroupSettings) => names.map((name) => `${name} ${settings[name] ?? 'unset'}`).join(', ')
-  const what = place.group === queueGroup ? `queue ${place.topic}` : `group ${place.group} on ${place.topic}`
-  return new GrapevineError(
-    'GroupConflict',
-    `${what} exists with ${shown(has)}, but ${shown(asked)} was requested: use the existing settings, or choose another name`,
-    { ...place, has, asked },
-  )
-}
-
-/** Returns the back-off after a failed delivery. A dead letter does not wait. */
-export function retryMsOf(
-  { pacing, settings }: { pacing?: Pacing | undefined; settings: Pick<GroupSettings, 'maxReceives'> },
-  { attempt }: { attempt: number },
-): number {
-  return attempt < receivesMaxOf(settings) ? (pacing?.backoffMs(attempt) ?? 0) : 0
+  const sentence = `group ${place.group} on ${place.topic} exists with ${shown(has)}, but ${shown(asked)} was requested: use the existing settings, or choose another name`
+  throw new GrapevineError('GroupConflict', sentence, { ...place, has, asked })
 }

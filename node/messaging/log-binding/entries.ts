@@ -1,11 +1,12 @@
 /** Stores the bindings from logs to queues and exchanges as registry entries, and validates their options. */
+
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { GroupPosition, LogBindOptions, LogTarget } from '../../base/types.ts'
 import { checkObject, checkOptions, invalidOption } from '../../base/validate.ts'
 import { isTopicName, parseTopic } from '../../base/wire/topic.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../../cluster/registry/kind.ts'
-import { deletionsOf } from '../../cluster/registry/topics.ts'
+import { queueDeletionsOf } from '../../cluster/registry/topics.ts'
 import type { LogEntry } from '../log/catalog/entries.ts'
 import { type Destination, goneExchangeEntries } from '../routing/entries.ts'
 
@@ -25,7 +26,7 @@ export const logBindingKind: EntryKind = {
   },
   deletionsOf: (path) => {
     const [log, id, to, name = ''] = path.split('/')
-    return [`log/${log}/${id}`, ...(to === 'queue' ? deletionsOf(name) : [`${goneExchangeEntries}${name}`])]
+    return [`log/${log}/${id}`, ...(to === 'queue' ? queueDeletionsOf(name) : [`${goneExchangeEntries}${name}`])]
   },
 }
 

@@ -20,7 +20,7 @@ import type {
 import { invalidOption } from '../../base/validate.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
-import { moveToDeadLetters } from '../group/delivery/dead-letter.ts'
+import { moveToDeadLetters } from '../lending/dead-letter.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
 import type { Replica } from '../log/contract.ts'
 import { decodeMembers, memberPrefix, peerOfMember, sharePrefix } from '../log-progress/members.ts'

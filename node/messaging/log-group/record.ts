@@ -2,7 +2,7 @@
 
 import type { FeedId, Headers, LogGroupRecord, PeerId, PlainMessage, QueueRecord, TopicName } from '../../base/types.ts'
 import type { BlockRecord } from '../../base/wire/block-record.ts'
-import { receiptOf, Settlement } from '../group/delivery/delivered-record.ts'
+import { receiptOf, Settlement } from '../lending/client/delivered-record.ts'
 import { decodeValue } from '../log/state/log-part.ts'
 import type { Codec } from '../topic/codec.ts'
 import { jsonOf } from '../topic/plain.ts'

@@ -6,15 +6,15 @@ import type { LogGroupOptions, StartPosition, TopicName } from '../../base/types
 import { checkOptions, invalidOption } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
 import { groupNameMax } from '../../base/wire/topic.ts'
-import { checkDeadLetter, commonShape, leaseShape } from '../group/settings.ts'
+import { checkDeadLetter, leaseShape, receivesShape } from '../group/settings.ts'
 import { sharePrefix } from '../log-progress/members.ts'
 
 const position = z.union([z.enum(['earliest', 'latest']), z.date()])
 
 const shape = z.strictObject({
-  leaseMs: leaseShape,
-  maxReceives: commonShape.maxReceives,
-  deadLetter: commonShape.deadLetter,
+  leaseMs: leaseShape.default(limits.groupLeaseMs).describe(leaseShape.description as string),
+  maxReceives: receivesShape.default(limits.queueReceives).describe(receivesShape.description as string),
+  deadLetter: z.string().optional().describe('takes the name of a topic'),
   mode: z
     .enum(['partitions', 'shared', 'keys', 'exclusive', 'failover'])
     .default('partitions')

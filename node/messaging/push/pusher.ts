@@ -1,12 +1,13 @@
 /** Delivers one queue to its endpoint, as one of the queue's consumers. */
+
 import { limits } from '../../base/limits.ts'
 import { unpackContent } from '../../base/message/overflow.ts'
 import type { Clock, Random } from '../../base/ports.ts'
 import { awaitedElsewhere, operatingErrors, settleErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { View } from '../../cluster/registry/view.ts'
-import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
-import type { QueueConsumer } from '../queue/consumer.ts'
+import type { LogConsumer } from '../lending/client/consumer.ts'
+import type { DeliveredRecord } from '../lending/client/delivered-record.ts'
 import type { Queues } from '../queue/queues.ts'
 import { noRules } from '../queue/rules.ts'
 import { Endpoint, type EndpointParts, type Outcome } from './endpoint.ts'
@@ -33,7 +34,7 @@ export class Pusher {
   readonly #endpoint: Endpoint
   readonly #open = new Set<Delivered>()
   /** Undefined while the push is paused or stopped. */
-  #consumer: QueueConsumer<Uint8Array> | undefined
+  #consumer: LogConsumer<Uint8Array> | undefined
   #onIdle: (() => void) | undefined
   #isStopped = false
 

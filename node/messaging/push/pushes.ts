@@ -7,6 +7,7 @@
  * - `standard.ts` and `sns.ts` have the headers and the retries of the two kinds of push.
  * - `status.ts` asks the peers why a push is stuck.
  */
+
 import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer, Web } from '../../base/ports.ts'
@@ -15,7 +16,7 @@ import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import { type QueueRegistry, queueSettingOf } from '../../cluster/registry/queues.ts'
-import { deletionOf } from '../../cluster/registry/topics.ts'
+import { deletedQueueOf } from '../../cluster/registry/topics.ts'
 import type { QueuePushes } from '../queue/queue.ts'
 import { Destinations } from './destinations.ts'
 import { Pusher, type PusherParts } from './pusher.ts'
@@ -57,7 +58,7 @@ export class Pushes implements QueuePushes {
 
   onEntry(entry: Entry): void {
     const setting = queueSettingOf(entry)
-    const queue = setting?.about === pushEntry ? setting.queue : deletionOf(entry)?.topic
+    const queue = setting?.about === pushEntry ? setting.queue : deletedQueueOf(entry)
     if (queue !== undefined) this.#update(queue)
   }
 

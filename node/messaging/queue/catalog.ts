@@ -1,64 +1,63 @@
+/** Knows which durable queues exist, and stores their settings: one registry entry for each queue and group. */
+
 import { awaitedElsewhere } from '../../base/tasks.ts'
-import type { TopicName } from '../../base/types.ts'
+import type { TopicName } from '../../base/types/common.ts'
+import { jsonOf } from '../../base/wire/json.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { forwardingQueue, nameOf } from '../../base/wire/namespace.ts'
-import { isOwn } from '../../base/wire/topic.ts'
+import { isOwn, schedulesTopic } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { QueueRegistry, TopicKind } from '../../cluster/registry/queues.ts'
-import { placeOf } from '../group/control-topic.ts'
-import type { AttributesOf } from '../group/delivery/send-attributes.ts'
-import { type GroupChange, queueGroup } from '../group/settings.ts'
-import { attributesUnder } from './headers.ts'
-import { longestRetention, type Retention } from './retention.ts'
+import type { GroupEntry, QueueKind, QueueLog } from '../lending/catalog.ts'
 import type { RuleKeepingOptions } from './rule-keeping.ts'
-import { type Rules, storedRules } from './rules.ts'
-import { storedOptions } from './settings.ts'
+import type { Rules } from './rules.ts'
+import { storedRules } from './rules.ts'
 
-export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies'> {
+export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'logEngine' | 'stored'> {
   registry: QueueRegistry
-  /** True if this peer has opened the queue, or if any peer stores the queue's control topic. */
-  isOpened(queue: TopicName): boolean
-  /** Returns the topics of the cluster, and the queues that are open on this peer. */
-  known(): { topics: ReadonlySet<TopicName>; open: Iterable<TopicName> }
-  /** See `Reach`. Increase `changes` when the result changes. */
-  isInformed(): boolean
   onRules(queue: TopicName): void
-  onResumed(queue: TopicName): void
 }
 
-const rulesEntry = 'rules'
-/** A queue on a log has no group that could store its options. */
-const optionsEntry = 'options'
-const pausedEntry = 'paused'
-/** A queue counts as declared if it has any of these registry entries. */
-const declaringEntries = [rulesEntry, 'amqp', 'sqs']
+/** The queues and groups that a data directory had before they got logs. See `node/upgrade`. */
+export interface StoredQueues {
+  /** Returns the rules of a queue that has no entry `settings`, and when they were written. */
+  rulesOf(queue: TopicName): { rules: Rules; time: number } | undefined
+  withRules(): TopicName[]
+  /** Whether the queue still waits for its import. */
+  has(queue: TopicName): boolean
+  names(): TopicName[]
+  /** Call this before a deletion of the queue. */
+  forget(queue: TopicName): Promise<void>
+  /** Whether the topic has groups that wait for their import. */
+  hasGroups(topic: TopicName): boolean
+  importGroups(): Promise<void>
+  /** Reads what the log of a queue or group must be created with. Resolves with undefined for a new one. */
+  describe(name: TopicName, group: GroupEntry | undefined): Promise<{ kind: QueueKind; rules: Rules } | undefined>
+}
+
+const settingsEntry = 'settings'
+const protocolEntries = ['amqp', 'sqs']
+const schedulesRules: Rules = { maxReceives: 0, deadLetter: 'drop' }
 
 export class Catalog {
   /** A counter that increases whenever a queue is declared or changed. */
   changes = 0
   readonly #options: CatalogOptions
   readonly #parsed = new WeakMap<Entry, Rules | undefined>()
+  /** Stands for the rules of each queue that has none. A policy's result is cached by this object. */
+  readonly #empty = new WeakMap<QueueLog, Rules>()
   /** For each queue whose rules are being written, the write that is in progress. */
   readonly #writes = new Map<TopicName, Promise<void>>()
-  /** Saves a lookup for each delivery of all other queues. */
-  readonly #everPaused: Set<TopicName>
 
   constructor(options: CatalogOptions) {
     this.#options = options
-    options.registry.expect(rulesEntry, storedRules)
-    options.registry.expect(optionsEntry, storedOptions)
-    this.#everPaused = new Set(options.registry.names(pausedEntry))
-  }
-
-  /** Whether the kind of the queue is decided. Sending to a queue leaves that to the first client that opens it. */
-  isSettled(queue: TopicName): boolean {
-    return this.isDeclared(queue) || this.#options.isOpened(queue)
+    options.registry.expect(settingsEntry, storedRules)
   }
 
   has(queue: TopicName): boolean {
-    const { registry, isOpened } = this.#options
-    if (this.isDeclared(queue) || registry.hasKind(queue, 'queue') || registry.entry(queue, optionsEntry)) return true
-    return isOpened(queue) && !registry.isDeleted(queue)
+    const { logEngine, stored } = this.#options
+    return logEngine().has(queue) || this.isDeclared(queue) || stored().has(queue)
   }
 
   kindsOf(topic: TopicName): TopicKind[] {
@@ -66,23 +65,28 @@ export class Catalog {
     return this.#options.registry.hasKind(topic, 'dead-letters') ? [...kinds, 'dead-letters'] : kinds
   }
 
-  /** A declared queue needs no second entry to say that it is a queue. */
-  addKind(topic: TopicName, kind: TopicKind): void {
-    if (kind !== 'queue' || !this.isDeclared(topic)) this.#options.registry.addKind(topic, kind)
+  onDeadLetter(queue: TopicName): void {
+    this.#options.registry.addKind(queue, 'dead-letters')
   }
 
+  /** Whether the queue has settings. */
   isDeclared(queue: TopicName): boolean {
-    return declaringEntries.some((about) => this.#options.registry.entry(queue, about) !== undefined)
+    return this.ownRulesOf(queue) !== undefined || this.isOfProtocol(queue)
+  }
+
+  isOfProtocol(queue: TopicName): boolean {
+    return protocolEntries.some((about) => this.#options.registry.entry(queue, about) !== undefined)
   }
 
   /** Returns the time at which the queue was last declared or changed, in ms. */
   declaredAt(queue: TopicName): number | undefined {
-    return this.#options.registry.entry(queue, rulesEntry)?.time
+    const { registry, stored } = this.#options
+    return (registry.entry(queue, settingsEntry) ?? stored().rulesOf(queue))?.time
   }
 
   /** Returns the name of the queue within its namespace. */
   nameOf(queue: TopicName): string {
-    return this.rulesOf(queue)?.name ?? nameOf(queue)
+    return this.ownRulesOf(queue)?.name ?? nameOf(queue)
   }
 
   /** Returns the protocol-specific settings of the queue, or undefined if `protocol` has not declared the queue. */
@@ -90,86 +94,53 @@ export class Catalog {
     return this.#options.registry.get(queue, protocol)
   }
 
+  /** Whether an AMQP client has declared the queue with RabbitMQ's type `quorum`. */
+  isQuorum(queue: TopicName): boolean {
+    return Object(jsonOf(this.settingsOf(queue, 'amqp'))).arguments?.['x-queue-type'] === 'quorum'
+  }
+
   /** Returns the names of all durable queues, sorted. */
   names(): TopicName[] {
-    const { registry, known } = this.#options
-    const { topics, open } = known()
-    const stored = registry.names('kind.queue').filter((name) => registry.hasKind(name, 'queue'))
-    const names = new Set([...open, ...stored, ...registry.names(optionsEntry), ...this.declared()])
-    for (const topic of topics) {
-      const place = placeOf(topic)
-      if (place?.group === queueGroup) names.add(place.topic)
-    }
-    return [...names].filter((name) => name !== forwardingQueue && !registry.isDeleted(name)).sort()
+    const { logEngine, stored } = this.#options
+    const names = new Set([...logEngine().names(), ...this.declared(), ...stored().names()])
+    return [...names].filter((name) => name !== forwardingQueue).sort()
   }
 
   /** Returns the queues that count towards a quota. An implicit `NAME.dead` counts only if it is declared. */
   counted(): TopicName[] {
     const isImplicit = (name: TopicName) => name.endsWith('.dead') && this.kindsOf(name).includes('dead-letters')
-    const isCounted = (name: TopicName) => !isOwn(name) && !isImplicit(name)
-    return [...new Set([...this.declared(), ...this.names().filter(isCounted)])]
+    return this.names().filter((name) => this.isDeclared(name) || !isImplicit(name))
   }
 
   declared(): TopicName[] {
-    return [...new Set(declaringEntries.flatMap((about) => this.#options.registry.names(about)))]
+    const { registry, stored } = this.#options
+    const names = [settingsEntry, ...protocolEntries].flatMap((about) => registry.names(about))
+    return [...new Set([...names, ...stored().withRules()])].filter((name) => !isOwn(name))
   }
 
   /**
-   * Returns the rules of the queue merged with the rules of its policy, or undefined if the queue is not declared.
-   * Returns the same object until the rules change, so callers can compare by identity.
+   * Returns the rules of the queue merged with the rules of its policy, or undefined if there is no such queue. Returns
+   * the same object until the rules change, so callers can compare by identity.
    */
   rulesOf(queue: TopicName): Rules | undefined {
-    const own = this.ownRulesOf(queue)
-    return own && this.#options.policies.applyTo(queue, own)
+    const own = this.ownRulesOf(queue) ?? this.#emptyOf(queue)
+    return own === undefined || isOwn(queue) ? own : this.#options.policies.applyTo(queue, own)
   }
 
   ownRulesOf(queue: TopicName): Rules | undefined {
-    const entry = this.#options.registry.entry(queue, rulesEntry)
-    if (entry === undefined) return undefined
-    if (!this.#parsed.has(entry)) this.#parsed.set(entry, parseValue(storedRules, entry.value))
-    return this.#parsed.get(entry)
-  }
-
-  /** Returns the function that reads the send attributes of the queue's records. */
-  attributesFor(queue: TopicName): AttributesOf {
-    let [changes, retention] = [this.changes, this.#retentionOf(queue)]
-    return attributesUnder(() => {
-      if (changes !== this.changes) [changes, retention] = [this.changes, this.#retentionOf(queue)]
-      return retention
-    })
-  }
-
-  #retentionOf(queue: TopicName): Retention | undefined {
-    const { retention, expiresMs } = this.ownRulesOf(queue) ?? {}
-    const mayHaveChanged = !this.#options.isInformed() && this.settingsOf(queue, 'sqs') !== undefined
-    return mayHaveChanged ? longestRetention(retention, expiresMs) : retention
-  }
-
-  optionsOf(queue: TopicName): GroupChange {
-    return JSON.parse(this.#options.registry.get(queue, optionsEntry) ?? '{}')
-  }
-
-  async changeOptions(queue: TopicName, change: GroupChange): Promise<void> {
-    const { registry } = this.#options
-    const text = JSON.stringify({ ...this.optionsOf(queue), ...change })
-    if (text !== registry.get(queue, optionsEntry)) await registry.set(queue, optionsEntry, text)
-  }
-
-  isPaused(queue: TopicName): boolean {
-    return this.#everPaused.has(queue) && this.#options.registry.get(queue, pausedEntry) === 'true'
-  }
-
-  setPaused(queue: TopicName, isPaused: boolean): Promise<void> {
-    return this.#options.registry.set(queue, pausedEntry, String(isPaused))
+    if (queue === schedulesTopic) return schedulesRules
+    const entry = this.#options.registry.entry(queue, settingsEntry)
+    if (entry === undefined) return this.#options.stored().rulesOf(queue)?.rules
+    return getOrAdd(this.#parsed, entry, () => parseValue(storedRules, entry.value))
   }
 
   /**
-   * Creates the queue, or replaces its rules. `settings` holds the queue's protocol-specific settings, which only the
-   * gateway for `protocol` interprets. Rejects with `RegistryFull` if the registry has no room.
+   * Replaces the queue's rules. `settings` holds the queue's protocol-specific settings, which only the gateway for
+   * `protocol` interprets. Rejects with `RegistryFull` if the registry has no room.
    */
   async declare(queue: TopicName, rules: Rules, protocol: string, settings: string): Promise<void> {
     // The rules come last, because `RuleDeriver` replaces rules that are older than the settings.
-    await this.#options.registry.set(queue, protocol, settings, [rulesEntry, JSON.stringify(rules)])
+    await this.#options.registry.set(queue, protocol, settings, [settingsEntry, JSON.stringify(rules)])
   }
 
   /**
@@ -182,7 +153,7 @@ export class Catalog {
     while (this.#writes.has(queue)) await this.#writes.get(queue)?.catch(awaitedElsewhere)
     const rules = change(this.ownRulesOf(queue))
     if (rules === undefined) return
-    const written = this.#options.registry.set(queue, rulesEntry, JSON.stringify(rules))
+    const written = this.#options.registry.set(queue, settingsEntry, JSON.stringify(rules))
     const ended = written.finally(() => this.#writes.delete(queue))
     this.#writes.set(queue, ended)
     await ended
@@ -190,11 +161,11 @@ export class Catalog {
 
   onSetting(queue: TopicName, about: string): void {
     this.changes++
-    if (about === pausedEntry) this.#everPaused.add(queue)
-    if (about === pausedEntry && !this.isPaused(queue)) {
-      this.#everPaused.delete(queue)
-      this.#options.onResumed(queue)
-    }
-    if (about === rulesEntry) this.#options.onRules(queue)
+    if (!about.startsWith('kind.')) this.#options.onRules(queue)
+  }
+
+  #emptyOf(queue: TopicName): Rules | undefined {
+    const log = this.#options.logEngine().catalog.find(queue)
+    return log && getOrAdd(this.#empty, log, () => ({}))
   }
 }

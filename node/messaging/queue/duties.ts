@@ -1,9 +1,4 @@
-/**
- * Does the background work for durable queues, even if no client is connected:
- * - Each peer opens the queues that it stores, so that messages expire and length limits are enforced.
- * - One peer of the cluster deletes an unused queue, if the queue's rules require that.
- * See docs/internals/queues.md, "Duties".
- */
+/** Deletes a durable queue when its rule `unusedMs` or `autoDelete` says so. See docs/internals/queues.md. */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
@@ -20,8 +15,6 @@ export interface DutiesOptions {
   members: Members
   /** A monotonic clock. */
   clock: Clock
-  /** Opens each of the given queues, but only if this peer stores messages of that queue. */
-  attend(queues: Iterable<TopicName>): void
   /** Whether any message in the queue has expired but has not been dead-lettered yet. */
   hasExpired(queue: TopicName): Promise<boolean>
   delete(queue: TopicName): Promise<void>
@@ -32,11 +25,9 @@ const timerMsMax = 2 ** 31 - 1
 
 export class Duties {
   readonly #options: DutiesOptions
-  readonly #attended = new Set<TopicName>()
   readonly #checks = new Map<TopicName, Timer>()
   /** The queues that have `autoDelete` and may have lost their last consumer. */
   readonly #abandoned = new Set<TopicName>()
-  #sweeping: Timer | undefined
   #isClosed = false
 
   constructor(options: DutiesOptions) {
@@ -49,13 +40,9 @@ export class Duties {
    */
   onRules(queue: TopicName): void {
     if (this.#isClosed) return
-    const { catalog, usage, clock } = this.#options
+    const { catalog, usage } = this.#options
     const rules = catalog.rulesOf(queue)
     this.#abandoned.delete(queue)
-    if (rules !== undefined && needsAttendance(rules)) {
-      this.#attended.add(queue)
-      this.#sweeping ??= clock.every(limits.queueDutiesMs, () => this.#sweep())
-    } else this.#attended.delete(queue)
     if (rules?.unusedMs !== undefined) usage.restartTime(queue)
     this.#checkAfter(queue, rules?.unusedMs)
   }
@@ -72,15 +59,7 @@ export class Duties {
 
   close(): void {
     this.#isClosed = true
-    this.#sweeping?.cancel()
     for (const timer of this.#checks.values()) timer.cancel()
-  }
-
-  #sweep(): void {
-    this.#options.attend(this.#attended)
-    if (this.#attended.size > 0) return
-    this.#sweeping?.cancel()
-    this.#sweeping = undefined
   }
 
   #checkAfter(queue: TopicName, ms: number | undefined): void {
@@ -130,8 +109,4 @@ export class Duties {
       return undefined
     })
   }
-}
-
-function needsAttendance(rules: Rules): boolean {
-  return deadLetterRouteOf(rules) !== undefined || Boolean(rules.maxLength || rules.maxBytes)
 }

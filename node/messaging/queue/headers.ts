@@ -1,6 +1,6 @@
 /**
- * Encodes a record's delay, priority, expiry and deduplication id as headers, and decodes those headers. The group
- * member that holds the record's slot enforces these attributes.
+ * Encodes a record's delay, priority, expiry and deduplication id as headers, and decodes those headers. The queue's
+ * leader enforces these attributes.
  */
 
 import { limits } from '../../base/limits.ts'
@@ -16,8 +16,6 @@ import {
 } from '../../base/message/headers.ts'
 import type { Headers } from '../../base/types.ts'
 import type { RecordBatch } from '../../base/wire/record.ts'
-import type { AttributesOf, SendAttributes } from '../group/delivery/send-attributes.ts'
-import { expiryUnder, type Retention } from './retention.ts'
 
 const { notBefore, expires, expiresDead, priority, level, tenant: tenantHeader, dedup, dedupScope } = sendHeaders
 /** A record without any of these headers has no attributes. */
@@ -29,6 +27,18 @@ const noHeaders: Headers = {}
  * delay. The peer removes the header before it stores the record.
  */
 export const noDelay = '0'
+
+export interface SendAttributes {
+  readonly notBefore?: number
+  readonly expires?: number
+  readonly priority?: number
+  readonly tenant?: string
+  /** The sticky group. */
+  readonly group?: string
+  readonly dedupId?: string
+  /** In a FIFO queue: whether messages with the same `dedupId` are duplicates even if their keys differ. */
+  readonly isForAllKeys?: boolean
+}
 
 export interface RequestedAttributes {
   delayMs?: number | undefined
@@ -77,26 +87,6 @@ export function attributesOf(records: RecordBatch, at: number): SendAttributes {
 /** A queue examines each record several times, and most records have only the headers of their protocol. */
 function headersWithAttributes(records: RecordBatch, at: number): Headers {
   return records.hasHeader(at, attributeHeaders) ? records.headers(at, ownPrefix) : noHeaders
-}
-
-/** Returns a version of `attributesOf` whose expiries follow the present retention period of one queue. */
-export function attributesUnder(retentionOf: () => Retention | undefined): AttributesOf {
-  const read: AttributesOf = (records, at, batchTime) => {
-    const headers = headersWithAttributes(records, at)
-    const attributes = attributesIn(headers)
-    if (attributes.expires === undefined || batchTime === undefined) return attributes
-    const message = { headers, until: attributes.expires, storedAt: batchTime + records.timeDelta(at) }
-    let retention = retentionOf()
-    let expires = expiryUnder(retention, message)
-    const expiresNow = () => {
-      if (retention === retentionOf()) return expires
-      retention = retentionOf()
-      expires = expiryUnder(retention, message)
-      return expires
-    }
-    return { ...attributes, expires, expiresNow }
-  }
-  return Object.assign(read, { revision: () => retentionOf()?.since })
 }
 
 /** `headers` must not be modified afterwards. */

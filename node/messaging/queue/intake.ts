@@ -8,7 +8,6 @@ import type { Clock } from '../../base/ports.ts'
 import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
 import type { LengthLimit } from '../topic/sender.ts'
 import type { Catalog } from './catalog.ts'
-import { FirstSends } from './first-sends.ts'
 import { headersOf, noDelay } from './headers.ts'
 import { applyRules, hasNoRoom, isImmediate, isRefusing, noRules, type Rules, type Wishes } from './rules.ts'
 
@@ -23,14 +22,6 @@ export interface IntakeOptions {
   clock: Clock
   /** Resolves with false if the queue has reached its length limit and rejects new messages. */
   hasRoom(queue: TopicName, bytes: number, count?: number): Promise<boolean>
-  /**
-   * Whether the queue may have the setting `overflow: 'reject-publish'`. This peer knows for certain only if it has the
-   * queue open.
-   */
-  mayRefuse(queue: TopicName): boolean
-  isOnLog(queue: TopicName): boolean
-  /** Whether the queue will get a log when it is opened. */
-  needsLog(queue: TopicName): boolean
   hasConsumers(queue: TopicName): Promise<boolean>
   onDead(queue: TopicName, rules: Rules, letter: Letter, reason: DeadReason): Promise<void>
 }
@@ -39,7 +30,6 @@ export interface IntakeOptions {
 export type Admission = 'admitted' | 'refused' | 'dropped'
 
 export class Intake {
-  readonly firstSends = new FirstSends()
   readonly #options: IntakeOptions
 
   constructor(options: IntakeOptions) {
@@ -94,23 +84,16 @@ export class Intake {
     return { ...headers, ...headersOf({ priority, level, expiresDead }, clock.now()) }
   }
 
-  /** Records that the topic is a queue. See `FirstSends`. */
-  onSent(queue: TopicName): void {
-    const { catalog, isOnLog, needsLog } = this.#options
-    if (!isOnLog(queue) && !needsLog(queue)) catalog.addKind(queue, 'queue')
-  }
-
   /** Whether the caller must call `admit` before storing each message. */
   mustAdmit(queue: TopicName, expiresMs: number | undefined): boolean {
     const rules = this.#options.catalog.rulesOf(queue) ?? noRules
-    if (this.#isLeftToLeader(queue, rules)) return isImmediate(rules, expiresMs)
-    return isRefusing(rules) || isImmediate(rules, expiresMs) || this.#options.mayRefuse(queue)
+    return isImmediate(rules, expiresMs) || !isLeftToLeader(rules)
   }
 
   /** Whether the sender must call `requireRoom`, because the queue's rules reject new messages when it is full. */
   isRefusing(queue: TopicName): boolean {
     const rules = this.#options.catalog.rulesOf(queue) ?? noRules
-    return isRefusing(rules) && !this.#isLeftToLeader(queue, rules)
+    return isRefusing(rules) && !isLeftToLeader(rules)
   }
 
   lengthLimitOf(queue: TopicName): LengthLimit | undefined {
@@ -120,11 +103,6 @@ export class Intake {
       hasRoom: async (...more) => !hasNoRoom(rules) && this.#options.hasRoom(queue, ...more),
       requireRoom: ({ headers = {}, ...record }) => this.requireRoom(queue, { ...record, headers }),
     }
-  }
-
-  /** The leader of a log checks the length as it appends, which is exact. */
-  #isLeftToLeader(queue: TopicName, rules: Rules): boolean {
-    return this.#options.isOnLog(queue) && rules.overflow !== 'reject-publish-dlx' && !hasNoRoom(rules)
   }
 
   /**
@@ -158,7 +136,7 @@ export class Intake {
   async requireRoom(queue: TopicName, letter: Letter): Promise<void> {
     const { catalog, hasRoom } = this.#options
     const rules = catalog.rulesOf(queue) ?? noRules
-    if (this.#isLeftToLeader(queue, rules)) return
+    if (isLeftToLeader(rules)) return
     if (!(hasNoRoom(rules) && isRefusing(rules)) && (await hasRoom(queue, letter.value.length))) return
     await this.#onRefused(queue, letter)
     throw tooLong(queue)
@@ -168,6 +146,11 @@ export class Intake {
     const rules = this.#options.catalog.rulesOf(queue)
     if (rules?.overflow === 'reject-publish-dlx') await this.#options.onDead(queue, rules, letter, 'maxlen')
   }
+}
+
+/** The leader checks the length as it appends. It cannot dead-letter a refused message, or apply a limit of 0. */
+function isLeftToLeader(rules: Rules): boolean {
+  return rules.overflow !== 'reject-publish-dlx' && !hasNoRoom(rules)
 }
 
 export function tooLong(queue: TopicName): GrapevineError<'QueueTooLong'> {

@@ -9,10 +9,10 @@ import { deadLetterHeaders, recipientHeader } from '../../base/message/headers.t
 import type { FeedId, Headers, ReceiveOptions, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { isLogFeed, isOwn, isTopicName } from '../../base/wire/topic.ts'
-import type { DeliveredRecord } from '../group/delivery/delivered-record.ts'
 import { queueGroup } from '../group/settings.ts'
+import type { DeliveredRecord } from '../lending/client/delivered-record.ts'
+import type { LogQueue } from '../lending/client/queue.ts'
 import type { Sender } from '../topic/sender.ts'
-import type { QueueBackend } from './backend.ts'
 import { headersBeforeDeath, headersWithoutTimes } from './headers.ts'
 
 /** The maximum number of dead letters that a redrive receives at a time. */
@@ -25,7 +25,7 @@ const foreignMax = 10_000
 const redriveWaitMs = 100
 
 export interface RedriveParts {
-  dead: { name: TopicName; backend: QueueBackend; receive(options: ReceiveOptions): Promise<Letter[]> }
+  dead: { name: TopicName; backend: LogQueue; receive(options: ReceiveOptions): Promise<Letter[]> }
   /** Returns the destination of a dead letter, or undefined if this redrive must leave the dead letter alone. */
   targetOf(headers: Headers): Target | Resend | undefined
   /** Builds the error for dead letters that cannot be resent because their original records were removed. */
@@ -67,7 +67,6 @@ export async function redrive(parts: RedriveParts, asked: number, ids?: readonly
   const lost: Letter[] = []
   const isOurs = (headers: Headers) => parts.targetOf(headers) !== undefined
   let moved = 0
-  await dead.backend.catchUp?.()
   try {
     while (moved < max && foreign.length < foreignMax && (await dead.backend.has(isOurs))) {
       const count = chosen === undefined ? Math.min(redriveMax, max - moved) : redriveMax

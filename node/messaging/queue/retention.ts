@@ -48,13 +48,6 @@ export function changedRetention(
   }
 }
 
-/** Returns what a peer must assume if it may have missed a change: that the period is as long as it can be. */
-export function longestRetention(known: Retention | undefined, presentMs = limits.queueRetentionMs): Retention {
-  const { earlierMs = [], expiredBefore = 0 } = known ?? {}
-  const ms = Math.max(presentMs, limits.queueRetentionMsMax)
-  return { ms, since: -1, earlierMs: [...earlierMs, presentMs], expiredBefore }
-}
-
 /** Returns when a message expires. `until` is the expiry in its headers, and `storedAt` is the time of its record. */
 export function expiryUnder(
   retention: Retention | undefined,

@@ -1,32 +1,55 @@
 /**
- * Converts a queue's rules between their stored form and their public form. `queue.configure` takes and returns the
- * public form.
+ * Converts a queue's settings between their stored form and their public form. `peer.queue()` and `configure()` take
+ * the public form, and so do the command line, the console and definitions.
  */
+
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
-import type { QueueRules, QueueRulesChange } from '../../base/types.ts'
+import type { TopicName } from '../../base/types/common.ts'
+import type { QueueRules, QueueRulesChange } from '../../base/types/queue.ts'
 import { checkObject, checkOptions, invalidOption } from '../../base/validate.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
-import { deadLetterRouteOf, type Rules } from './rules.ts'
+import { checkDeadLetter } from '../group/settings.ts'
+import type { Rules } from './rules.ts'
+import { deadLetterRouteOf, isRefusing, storedRules } from './rules.ts'
 
 const yearMs = 31_536_000_000
-const flag = z.boolean().nullish().describe('takes true, false or null')
+const flag = z.boolean().nullish().describe('takes true or false')
 const backoff = z
   .int()
   .positive()
   .max(limits.groupExtendMsMax)
   .nullish()
-  .describe('takes whole milliseconds above 0, up to 12 hours, or null')
-const shape = z.strictObject({
-  expiresMs: z.int().min(0).nullish().describe('takes whole milliseconds from 0, or null'),
-  delayMs: z.int().min(0).max(yearMs).nullish().describe('takes whole milliseconds from 0 to a year, or null'),
-  deadLetterExchange: z.string().nullish().describe('takes the name of an exchange, or null'),
+  .describe('takes whole milliseconds above 0, up to 12 hours')
+
+/** `null` removes a setting. */
+export const settingsShape = z.strictObject({
+  fifo: flag,
+  visibilityMs: z
+    .number()
+    .min(limits.queueVisibilityMsMin)
+    .max(limits.groupExtendMsMax)
+    .nullish()
+    .describe(`takes milliseconds from ${limits.queueVisibilityMsMin} to ${limits.groupExtendMsMax} (12 hours)`),
+  maxReceives: z.int().min(0).max(1_000).nullish().describe('takes a whole number from 0 (no limit) to 1,000'),
+  deadLetter: z.string().nullish().describe('takes the name of a queue'),
+  dropDead: flag,
+  keepDropped: flag,
+  keepInFlight: flag,
+  keepPlace: flag,
+  strictPriority: flag,
+  maxLength: z.int().min(0).nullish().describe('takes a whole number from 0 (no limit)'),
+  maxBytes: z.int().min(0).nullish().describe('takes a number of bytes from 0 (no limit)'),
+  overflow: z.enum(['drop-head', 'reject-publish']).nullish().describe('takes one of drop-head, reject-publish'),
+  expiresMs: z.int().min(0).nullish().describe('takes whole milliseconds from 0'),
+  delayMs: z.int().min(0).max(yearMs).nullish().describe('takes whole milliseconds from 0 to a year'),
+  deadLetterExchange: z.string().nullish().describe('takes the name of an exchange'),
   deadLetterRoute: z
     .string()
     .refine((route) => route.isWellFormed() && Buffer.byteLength(route) <= limits.routeBytesMax)
     .nullish()
-    .describe(`takes a text of up to ${limits.routeBytesMax} bytes, or null`),
-  unusedMs: z.int().positive().nullish().describe('takes whole milliseconds above 0, or null'),
+    .describe(`takes a text of up to ${limits.routeBytesMax} bytes`),
+  unusedMs: z.int().positive().nullish().describe('takes whole milliseconds above 0'),
   autoDelete: flag,
   singleActive: flag,
   ignorePriority: flag,
@@ -35,47 +58,58 @@ const shape = z.strictObject({
   paused: flag,
 })
 
-/**
- * Returns the rules with `change` applied, or undefined if `change` is empty. Throws `InvalidOption` or `InvalidTopic`.
- */
-export function changedRules(rules: Rules, change: QueueRulesChange): Rules | undefined {
+/** Returns a copy without the undefined settings. Throws `InvalidOption` or `InvalidTopic`. */
+export function checkRulesChange(queue: TopicName, change: QueueRulesChange): QueueRulesChange {
   checkObject('options', change)
-  // A pause has a registry entry of its own, so that a concurrent change of the rules cannot undo it.
-  const { paused: _, ...given } = checkOptions(shape, change)
-  const checked = Object.entries(given).filter(([, value]) => value !== undefined)
-  if (checked.length === 0) return undefined
-  const { deadLetterExchange, deadLetterRoute, ...others }: QueueRules = Object.fromEntries(
-    checked.map(([name, value]) => [name, value ?? undefined]),
-  )
-  if (change.deadLetterExchange === undefined && change.deadLetterRoute === undefined) return { ...rules, ...others }
-  const before = deadLetterRouteOf(rules)
-  const exchange = change.deadLetterExchange === undefined ? before?.exchange : deadLetterExchange
-  if (exchange === undefined && deadLetterRoute !== undefined)
-    throw invalidOption('deadLetterRoute', 'is given, but the queue has no `deadLetterExchange`')
-  const route = change.deadLetterRoute === undefined ? before?.route : deadLetterRoute
-  return {
-    ...rules,
-    ...others,
-    deadLetter: exchange === undefined ? undefined : { exchange: parseTopic(exchange), route },
-  }
+  const given = Object.entries(checkOptions(settingsShape, change)).filter(([, value]) => value !== undefined)
+  const checked: QueueRulesChange = Object.fromEntries(given)
+  if (typeof checked.deadLetter === 'string') checkDeadLetter(queue, checked.deadLetter)
+  if (typeof checked.deadLetterExchange === 'string') parseTopic(checked.deadLetterExchange)
+  return checked
 }
 
-/** Returns the rules in their public form, omitting rules that are not set. */
-export function publicRulesOf(rules: Rules, paused = false): QueueRules {
-  const { expiresMs, delayMs, unusedMs, autoDelete, singleActive, ignorePriority, backoffMs, backoffMaxMs } = rules
+/** Returns the rules with a checked change applied, or undefined if nothing changes. Throws `InvalidOption`. */
+export function changedRules(rules: Rules, change: QueueRulesChange): Rules | undefined {
+  const { deadLetter, dropDead, deadLetterExchange, deadLetterRoute, maxLength, maxBytes, overflow, ...plain } = change
+  const next: Record<string, unknown> = { ...rules }
+  for (const [name, value] of Object.entries(plain)) next[name] = value ?? undefined
+  // A setting of 0 means no limit, but a rule of 0 is a real limit.
+  if (maxLength !== undefined) next.maxLength = maxLength || undefined
+  if (maxBytes !== undefined) next.maxBytes = maxBytes || undefined
+  if (overflow !== undefined && (overflow !== 'reject-publish' || !isRefusing(rules)))
+    next.overflow = overflow ?? undefined
+  if (deadLetter !== undefined) next.deadLetterQueue = deadLetter ?? undefined
+  next.deadLetter = changedDestination(rules, change)
+  return JSON.stringify(storedRules.parse(next)) === JSON.stringify(storedRules.parse(rules)) ? undefined : next
+}
+
+/** The rule `deadLetter` takes precedence over `deadLetterQueue`, so naming another queue removes that rule. */
+function changedDestination(rules: Rules, change: QueueRulesChange): Rules['deadLetter'] {
+  const { deadLetter, dropDead, deadLetterExchange, deadLetterRoute } = change
+  const before = deadLetterRouteOf(rules)
+  if (dropDead === true) return 'drop'
+  if (deadLetterExchange === undefined && deadLetterRoute === undefined) {
+    const isMoved = typeof deadLetter === 'string' && deadLetter !== rules.deadLetterQueue
+    return isMoved || (dropDead !== undefined && before === undefined) ? undefined : rules.deadLetter
+  }
+  const exchange = deadLetterExchange === undefined ? before?.exchange : (deadLetterExchange ?? undefined)
+  if (exchange === undefined && typeof deadLetterRoute === 'string')
+    throw invalidOption('deadLetterRoute', 'is given, but the queue has no `deadLetterExchange`')
+  if (exchange === undefined) return before === undefined ? rules.deadLetter : undefined
+  return { exchange, route: deadLetterRoute === undefined ? before?.route : (deadLetterRoute ?? undefined) }
+}
+
+/** Returns the settings in their public form, omitting those that are not set. */
+export function publicRulesOf(rules: Rules): QueueRules {
   const { exchange: deadLetterExchange, route: deadLetterRoute } = deadLetterRouteOf(rules) ?? {}
-  const all = {
-    expiresMs,
-    delayMs,
+  const all: Record<string, unknown> = {
+    ...rules,
+    deadLetter: rules.deadLetterQueue,
+    dropDead: rules.deadLetter === 'drop',
+    overflow: isRefusing(rules) ? 'reject-publish' : undefined,
     deadLetterExchange,
     deadLetterRoute,
-    unusedMs,
-    autoDelete,
-    singleActive,
-    ignorePriority,
-    backoffMs,
-    backoffMaxMs,
-    paused,
   }
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined && value !== false))
+  const names = Object.keys(settingsShape.shape).filter((name) => all[name] !== undefined && all[name] !== false)
+  return Object.fromEntries(names.map((name) => [name, all[name]]))
 }

@@ -2,13 +2,15 @@
  * Defines the rules of a queue, such as the time to live and the length limit. The same rules apply to durable and
  * temporary queues.
  */
+
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import type { Random } from '../../base/ports.ts'
+import type { GroupSettings } from '../../base/types/group.ts'
 import type { TopicName } from '../../base/types.ts'
 import { forwardingQueue, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
-import type { GroupChange } from '../group/settings.ts'
+import type { QueueKind, QueueLog } from '../lending/catalog.ts'
 import type { RequestedAttributes } from './headers.ts'
 import { storedRetention } from './retention.ts'
 
@@ -18,6 +20,13 @@ const flag = z.boolean().optional()
 export const storedRules = z.object({
   /** The queue's real name, if the queue is stored under a hash of that name. */
   name: z.string().optional(),
+  /** These are described in `QueueRules`. */
+  fifo: flag,
+  visibilityMs: z.number().min(limits.queueVisibilityMsMin).max(limits.groupExtendMsMax).optional(),
+  keepInFlight: flag,
+  keepDropped: flag,
+  strictPriority: flag,
+  paused: flag,
   /** The time to live of a message. With 0, a message is delivered only if a consumer is ready for it. */
   expiresMs: count,
   /** The retention period that SQS has set together with `expiresMs`. It also applies to the waiting messages. */
@@ -171,23 +180,39 @@ export interface RuleDeriver {
 }
 
 /**
- * Translates the rules of a durable queue into settings for its group. `rulesOf` returns the rules of any queue, or
- * undefined if no durable queue has that name.
+ * Returns the settings of a queue or group, with the defaults. `rulesOf` returns the rules of any queue, or undefined
+ * if no durable queue has that name.
  */
-export function groupSettingsOf(queue: TopicName, rulesOf: (queue: TopicName) => Rules | undefined): GroupChange {
+export function settingsOf(
+  { name: queue, isFifo = false, group }: Pick<QueueLog, 'name'> & Partial<QueueKind>,
+  rulesOf: (queue: TopicName) => Rules | undefined,
+): GroupSettings {
   const rules = rulesOf(queue) ?? noRules
-  const { maxReceives, keepPlace, maxLength, maxBytes, maxPriority, deadLetter, deadLetterQueue } = rules
+  const { fifo = isFifo, visibilityMs = limits.queueVisibilityMs, maxReceives = limits.queueReceives } = rules
+  const { keepPlace, keepInFlight, keepDropped, strictPriority, maxLength, maxBytes, maxPriority, deadLetter } = rules
+  const given = Object.entries({
+    where: group?.where,
+    keepPlace,
+    keepInFlight,
+    keepDropped,
+    strictPriority,
+    maxLength,
+    maxBytes,
+  })
+  // If the usual name would be too long, the dead letters go to the forwarding queue.
+  const usual = `${group?.topic ?? queue}.dead`
   const target = deadLetterQueueOf(queue, rules)
-  // The group names the real destination only if none of that queue's rules would affect a dead letter.
+  // The settings name the real destination only if none of that queue's rules would affect a dead letter.
   const destination = target !== undefined && target !== queue && isPlain(rulesOf(target)) ? target : forwardingQueue
   return {
-    ...(maxReceives !== undefined && { maxReceives }),
-    ...(keepPlace !== undefined && { keepPlace }),
-    ...(maxLength !== undefined && { maxLength }),
-    ...(maxBytes !== undefined && { maxBytes }),
+    type: group?.type ?? (fifo ? 'key-shared' : 'shared'),
+    leaseMs: visibilityMs,
+    visibilityMs,
+    maxReceives,
+    deadLetter: rules.deadLetterQueue ?? (isTopicName(usual) ? usual : forwardingQueue),
+    ...Object.fromEntries(given.filter(([, value]) => value !== undefined)),
     ...(isRefusing(rules) && { overflow: 'reject-publish' }),
     ...(maxPriority !== undefined && { strictPriority: true }),
-    ...(deadLetterQueue !== undefined && { dropDead: false, deadLetter: deadLetterQueue }),
     ...(deadLetter === 'drop' && { dropDead: true }),
     ...(typeof deadLetter === 'object' && { dropDead: false, keepDropped: true, deadLetter: destination }),
   }

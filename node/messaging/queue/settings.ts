@@ -1,48 +1,15 @@
 /** Validates the options of queue methods and fills in their defaults. */
+
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
-import type {
-  CodecName,
-  GroupSettings,
-  Headers,
-  QueueEngineName,
-  QueueOptions,
-  ReceiveOptions,
-  SendOptions,
-  TopicName,
-} from '../../base/types.ts'
+import type { QueueRulesChange } from '../../base/types/queue.ts'
+import type { CodecName, Headers, QueueOptions, ReceiveOptions, SendOptions, TopicName } from '../../base/types.ts'
 import { checkNames, checkObject, checkOptions, checkTexts, invalidOption } from '../../base/validate.ts'
 import { shown, shownWhole } from '../../base/wire/given.ts'
-import { forwardingQueue } from '../../base/wire/namespace.ts'
-import { isTopicName } from '../../base/wire/topic.ts'
-import {
-  type CheckedGroupOptions,
-  checkDeadLetter,
-  commonShape,
-  type GroupChange,
-  requestedChanges,
-} from '../group/settings.ts'
+import { checkRulesChange, settingsShape } from './rules-change.ts'
 
-const queueShape = z.strictObject({
-  codec: z.enum(['json', 'text', 'bytes']).default('json').describe('takes one of json, text, bytes'),
-  engine: z.enum(['classic', 'log']).optional().describe('takes one of classic, log'),
-  visibilityMs: z
-    .number()
-    .min(limits.queueVisibilityMsMin)
-    .max(limits.groupExtendMsMax)
-    .default(limits.queueVisibilityMs)
-    .describe(`takes milliseconds from ${limits.queueVisibilityMsMin} to ${limits.groupExtendMsMax} (12 hours)`),
-  fifo: z.boolean().default(false).describe('takes true or false'),
-  keepInFlight: z.boolean().optional().describe('takes true or false'),
-  keepPlace: z.boolean().optional().describe('takes true or false'),
-  dropDead: z.boolean().optional().describe('takes true or false'),
-  keepDropped: z.boolean().optional().describe('takes true or false'),
-  strictPriority: z.boolean().optional().describe('takes true or false'),
-  maxLength: z.int().min(0).optional().describe('takes a whole number from 0 (no limit)'),
-  maxBytes: z.int().min(0).optional().describe('takes a number of bytes from 0 (no limit)'),
-  overflow: z.enum(['drop-head', 'reject-publish']).optional().describe('takes one of drop-head, reject-publish'),
-  ...commonShape,
-})
+const codecShape = z.enum(['json', 'text', 'bytes']).default('json').describe('takes one of json, text, bytes')
+const queueShape = settingsShape.extend({ codec: codecShape })
 
 const id = z.string().min(1).max(1_024).optional().describe('takes a text of 1 to 1,024 characters')
 /**
@@ -95,39 +62,18 @@ const receiveShape = z.strictObject({
   signal: z.instanceof(AbortSignal).optional().describe('takes an AbortSignal'),
 })
 
-export type CheckedQueueOptions = CheckedGroupOptions & { codec: CodecName; engine?: QueueEngineName }
-
-export function checkQueueOptions(topic: TopicName, options: QueueOptions<CodecName>): CheckedQueueOptions {
+/** `asked` has only the settings that the caller has given. */
+export function checkQueueOptions(
+  topic: TopicName,
+  options: QueueOptions<CodecName>,
+): { codec: CodecName; asked: QueueRulesChange } {
   checkObject('options', options)
-  const { codec, engine, visibilityMs, fifo, maxReceives, deadLetter, quorum, ...later } = checkOptions(
-    queueShape,
-    options,
-  )
-  const settings: GroupSettings = {
-    type: fifo ? 'key-shared' : 'shared',
-    leaseMs: limits.groupLeaseMs,
-    visibilityMs,
-    maxReceives,
-    deadLetter: checkDeadLetter(topic, deadLetter),
-    quorum,
-    ...Object.fromEntries(Object.entries(later).filter(([, value]) => value !== undefined)),
-  }
-  // Start from the earliest record, so that the queue includes records sent before the first receiver joined.
-  return { codec, ...(engine && { engine }), settings, asked: requestedChanges(options, settings), from: 'earliest' }
+  const { codec, ...settings } = checkOptions(queueShape, options)
+  return { codec, asked: checkRulesChange(topic, settings) }
 }
 
-/**
- * Returns a queue's default settings. The dead-letter queue is `NAME.dead`. If that name would be too long, dead
- * letters go to the forwarding queue, `amqp-dead-letters`.
- */
-export function defaultSettingsOf(name: TopicName): GroupSettings {
-  return checkQueueOptions(name, isTopicName(`${name}.dead`) ? {} : { deadLetter: forwardingQueue }).settings
-}
-
-/** The options of a queue on a log, as the registry stores them. */
-export const storedOptions = z.custom<GroupChange>((options) => queueShape.loose().safeParse(options).success)
-
-export function checkSendOptions(options: SendOptions, fifo: boolean): z.output<typeof sendShape> {
+/** `fifo` is undefined while the queue's kind is unknown. */
+export function checkSendOptions(options: SendOptions, fifo: boolean | undefined): z.output<typeof sendShape> {
   checkObject('options', options)
   checkHeaders(options.headers)
   const checked = checkOptions(sendShape, options)
@@ -138,7 +84,7 @@ export function checkSendOptions(options: SendOptions, fifo: boolean): z.output<
     throw invalidOption('groupId', 'is missing: in a queue with `fifo` each record belongs to a message group')
   if (fifo && checked.stickyGroup !== undefined)
     throw invalidOption('stickyGroup', 'is given, but a queue with `fifo` orders its messages by `groupId` instead')
-  if (!fifo && checked.groupId !== undefined)
+  if (fifo === false && checked.groupId !== undefined)
     throw invalidOption(
       'groupId',
       'is given, but only a queue with `fifo` has message groups: open the queue with `fifo`',

@@ -21,23 +21,14 @@ export interface UsageOptions extends Pick<RuleKeepingOptions, 'me' | 'calls' | 
   /** Whether the peer is in the cluster. A peer that has been unreachable for only a few seconds still counts. */
   isHere(peer: PeerId): boolean
   rulesOf(queue: TopicName): Rules | undefined
-  /** Returns the other peers that have the queue open. */
-  carriersOf(queue: TopicName): readonly PeerId[]
   /** Resolves when the messages that were rejected on this peer have been dead-lettered. */
-  deadLettersSent(queue: TopicName): Promise<void>
-  /**
-   * Returns the number of unacknowledged messages on this peer. First waits until the peer's pending acknowledgements
-   * are written.
-   */
-  unsettledHere(queue: TopicName): Promise<number>
+  settled(queue: TopicName): Promise<unknown>
   /** Called when the last consumer on this peer has left, or when a peer that had consumers has left the cluster. */
   onAbandoned(queue: TopicName): Promise<void>
 }
 
 export interface Survey {
   consumers: number
-  /** The number of unacknowledged messages. Set only if the survey asked for this number and every peer answered. */
-  unsettled: number | undefined
   /** The time since the most recent use on any peer that answered. */
   idleMs: number
   /**
@@ -65,12 +56,12 @@ const request = z.object({
    * `use` and `consumer` announce that the sender uses the queue. `hold` blocks new uses while the sender decides
    * whether to delete the queue, and `release` ends that block.
    */
-  about: z.enum(['count', 'messages', 'use', 'consumer', 'hold', 'release']),
+  about: z.enum(['count', 'use', 'consumer', 'hold', 'release']),
   /** For `use` and `consumer`, the sender's peer id. For `hold` and `release`, the id of the hold. */
   id: z.string().max(64),
 })
 type Request = z.infer<typeof request>
-const answer = z.object({ consumers: z.int().min(0), idleMs: z.number().min(0), unsettled: z.int().min(0).optional() })
+const answer = z.object({ consumers: z.int().min(0), idleMs: z.number().min(0) })
 const usageCalls: Subject<Request, z.infer<typeof answer>> = { name: 'queue-use', request, answer }
 
 export class Usage {
@@ -158,12 +149,9 @@ export class Usage {
     }
   }
 
-  /**
-   * Asks the peers how they use the queue. If `about` is `'messages'`, each peer also counts its unacknowledged
-   * messages.
-   */
-  survey(queue: TopicName, about: 'count' | 'messages' = 'count'): Promise<Survey> {
-    return this.#survey(this.#peersFor(queue), { queue, about, id: '' }, limits.queueCountMs)
+  /** Asks the peers how they use the queue. */
+  survey(queue: TopicName): Promise<Survey> {
+    return this.#survey(this.#peersFor(queue), { queue, about: 'count', id: '' }, limits.queueCountMs)
   }
 
   /**
@@ -225,9 +213,7 @@ export class Usage {
     const isAnyMissed = [...absent.map(({ peer }) => peer), ...(this.#uses.get(queue)?.users.keys() ?? [])].some(
       (peer) => isHere(peer) && !peers.includes(peer),
     )
-    const isCounted = answers.every((each) => each?.unsettled !== undefined)
     return {
-      unsettled: isCounted ? given.reduce((sum, { unsettled = 0 }) => sum + unsettled, 0) : undefined,
       consumers: given.reduce((sum, each) => sum + each.consumers, 0),
       idleMs: Math.min(...given.map(({ idleMs }) => idleMs)),
       isComplete: given.length === peers.length && !isAnyMissed && 2 * absent.length < Math.max(1, known.length),
@@ -243,9 +229,8 @@ export class Usage {
       users.set(id as PeerId, about === 'consumer' || users.get(id as PeerId) === true)
       this.restartTime(queue)
     }
-    if (about === 'hold') await this.#options.deadLettersSent(queue)
-    const unsettled = about === 'hold' || about === 'messages' ? await this.#options.unsettledHere(queue) : undefined
-    return { consumers: this.consumersHere(queue), idleMs: this.idleMs(queue), unsettled }
+    if (about === 'hold') await this.#options.settled(queue)
+    return { consumers: this.consumersHere(queue), idleMs: this.idleMs(queue) }
   }
 
   #hold(queue: TopicName, id: string): void {
@@ -277,16 +262,14 @@ export class Usage {
 
   /**
    * Returns the peers that a survey of the queue must ask:
-   * - Every peer that has opened or used the queue.
+   * - Every peer that has announced its use of the queue.
    * - Up to `limits.queueSurveyedMax` members of the cluster, chosen by their rank for the queue's name.
    */
   #peersFor(queue: TopicName): PeerId[] {
-    const { me, members, carriersOf } = this.#options
+    const { me, members } = this.#options
     const asked = members.ranked(queue).slice(0, limits.queueSurveyedMax)
     const users = this.#uses.get(queue)?.users.keys() ?? []
-    return [...new Set([me, ...asked, ...carriersOf(queue), ...users])].filter(
-      (peer) => members.cardOf(peer) !== undefined,
-    )
+    return [...new Set([me, ...asked, ...users])].filter((peer) => members.cardOf(peer) !== undefined)
   }
 
   #mayBeDeleted(queue: TopicName): boolean {

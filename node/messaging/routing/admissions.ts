@@ -15,10 +15,9 @@ export class Admissions {
 
   /** Calls `store` with the value if the queue has room for it. Rejects with `QueueTooLong` otherwise. */
   admit<R>(queue: TopicName, letter: Letter, store: (value: Uint8Array) => Promise<R>): Promise<R> {
-    const { intake, catalog } = this.#rules()
+    const { intake } = this.#rules()
     const earlier = this.#checks.get(queue)
-    // A check opens the queue, which would decide the kind of a queue that no client has opened yet.
-    const mayBeFull = catalog.isSettled(queue) && intake.mustAdmit(queue, undefined)
+    const mayBeFull = intake.mustAdmit(queue, undefined)
     if (earlier === undefined && !mayBeFull) return store(letter.value)
     // The application may reuse its buffer during the check.
     const value = new Uint8Array(letter.value)

@@ -16,7 +16,7 @@ import { setBounded } from '../../base/wire/maps.ts'
 import { forwardingQueue, nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { View } from '../../cluster/registry/view.ts'
-import { appendDeadLetter } from '../group/delivery/dead-letter.ts'
+import { appendDeadLetter } from '../lending/dead-letter.ts'
 import { headersWithoutTimes } from '../queue/headers.ts'
 import type { Letter } from '../queue/intake.ts'
 import type { Queues } from '../queue/queues.ts'
@@ -96,11 +96,7 @@ export class DeadLetters {
     const history = hasHistory && {
       [deathsHeader]: this.#historyOf(rules?.name ?? nameOf(topic), headers, reason),
     }
-    return this.#append(
-      settings.deadLetter as TopicName,
-      { value, key, headers: { ...headers, ...history } },
-      { isReplicated: settings.engine === 'log' },
-    )
+    return this.#append(settings.deadLetter as TopicName, { value, key, headers: { ...headers, ...history } }, {})
   }
 
   /**
@@ -143,7 +139,7 @@ export class DeadLetters {
     throw new GrapevineError('NoExchange', message, { exchange: exchange ?? '' })
   }
 
-  async #sendToAll({ queue, rules, letter }: Dead, address: Address, progress: Progress): Promise<void> {
+  async #sendToAll({ rules, letter }: Dead, address: Address, progress: Progress): Promise<void> {
     const { topics, queues, routing } = this.#options
     const [{ headers }, { done }] = [letter, progress]
     const delayMs = exchangeDelayMsOf(headers)
@@ -159,7 +155,7 @@ export class DeadLetters {
     progress.hasDestination ||= copies.length > 0
     // Without an exchange, a second routing would name the same temporary queue again.
     progress.isRetry ||= found.reached === undefined && found.sendToOthers !== undefined
-    const how = { isReplicated: queues.engines.logs.has(queue as TopicName), isForced: !mustArrive(rules) }
+    const how = { isForced: !mustArrive(rules) }
     const append = (target: TopicName) => this.#append(target, letter, how).then(() => done.push(target))
     // An exchange and a queue can have the same name.
     const markOf = (target: TopicName) => `exchange ${target}`
@@ -190,7 +186,7 @@ export class DeadLetters {
     const { topics, queues } = this.#options
     const headers = queues.rules.intake.headersOfDead(queue, letter.headers)
     await appendDeadLetter(topics, parseTopic(queue), { value: letter.value, key: letter.key, headers }, how)
-    queues.rules.catalog.addKind(queue, 'dead-letters')
+    queues.rules.catalog.onDeadLetter(queue)
   }
 
   #historyOf(queue: string, headers: Headers, reason: DeadReason): string {

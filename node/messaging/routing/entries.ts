@@ -3,6 +3,7 @@
  *
  * Each binding has its own entry, so that peers that bind at the same time do not overwrite each other's bindings.
  */
+
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { propertyTypes, type TypedBindOptions } from '../../base/message/properties.ts'
@@ -12,7 +13,7 @@ import { isOwn, isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../../cluster/registry/kind.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
-import { deletionsOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
+import { queueDeletionsOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
 import { temporaryEntries } from '../queue/temporary/queues.ts'
 
 export const exchangeEntries = 'exchange/'
@@ -180,7 +181,7 @@ function isLastingValue(value: string): boolean {
 function deletionsOfBinding(path: string, value: string): string[] {
   const [to, destination = '', source] = path.split('/')
   const ofSource = `${goneExchangeEntries}${source}`
-  if (to === 'queue' && !isLastingValue(value)) return [ofSource, ...deletionsOf(destination)]
+  if (to === 'queue' && !isLastingValue(value)) return [ofSource, ...queueDeletionsOf(destination)]
   return to === 'exchange' ? [ofSource, `${goneExchangeEntries}${destination}`] : [ofSource]
 }
 
@@ -194,7 +195,7 @@ export interface Existence {
 export function existenceIn(registry: Registry, topics: TopicRegistry, isHere: (peer: PeerId) => boolean): Existence {
   return {
     exchange: (name) => registry.get(`${goneExchangeEntries}${name}`)?.time ?? 0,
-    queue: (name) => topics.deletedAt(name),
+    queue: (name) => topics.queueDeletedAt(name),
     isHere,
   }
 }

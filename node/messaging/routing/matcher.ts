@@ -4,8 +4,8 @@ import { applicationProperty, type Property } from '../../base/message/propertie
 import type { Random } from '../../base/ports.ts'
 import type { ExchangeType, Headers, PeerId } from '../../base/types.ts'
 import type { Work } from '../../base/wire/work.ts'
-import { hashText, mix } from '../group/membership/slots.ts'
 import type { Binding } from './entries.ts'
+import { hashText, mix } from './hash.ts'
 import { TopicTrie } from './topic-trie.ts'
 
 export interface Routable {

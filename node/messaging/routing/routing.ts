@@ -23,7 +23,7 @@ import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Work } from '../../base/wire/work.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
-import type { RegistrySync } from '../../cluster/registry/registry.ts'
+import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { HeldSends } from '../queue/held-sends.ts'
 import type { Letter } from '../queue/intake.ts'
@@ -59,7 +59,8 @@ import { TemporaryBindings } from './temporary-bindings.ts'
 
 export interface RoutingOptions
   extends RegistrySync,
-    Pick<RuleKeepingOptions, 'me' | 'registry' | 'policies' | 'clock' | 'isHere' | 'view'> {
+    Pick<RuleKeepingOptions, 'me' | 'policies' | 'clock' | 'isHere' | 'view'> {
+  registry: Registry
   random: Random
   heldSends: HeldSends
   topicRegistry: TopicRegistry

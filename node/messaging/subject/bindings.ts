@@ -2,6 +2,7 @@
  * Bindings lead the messages that match a filter into a durable queue. Each binding is a registry entry, so the
  * publisher's own peer routes each message. The index is built on first use.
  */
+
 import { z } from 'zod'
 import { isError } from '../../base/errors.ts'
 import { parseSelector, type Selectable } from '../../base/message/selector/selector.ts'
@@ -11,7 +12,7 @@ import { isSubjectFilter } from '../../base/wire/subject.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../../cluster/registry/kind.ts'
-import { deletionOf, deletionsOf } from '../../cluster/registry/topics.ts'
+import { deletedQueueOf, queueDeletionsOf } from '../../cluster/registry/topics.ts'
 import { printOf } from '../routing/entries.ts'
 import type { SubjectFilter } from './address.ts'
 import { accepts } from './message.ts'
@@ -35,7 +36,7 @@ export const subjectBindingKind: EntryKind = {
   prefix,
   isRouting: true,
   isRemoval: (value) => value === '',
-  deletionsOf: (path) => deletionsOf(queueOf(path)),
+  deletionsOf: (path) => queueDeletionsOf(queueOf(path)),
   problemOf: (path, value) => {
     if (!isTopicName(queueOf(path))) return invalidName
     return value === '' || parseValue(stored, value) !== undefined ? undefined : invalidValue
@@ -61,9 +62,9 @@ export class SubjectBindings {
 
   onEntry(entry: Entry): void {
     this.onChange(entry.name)
-    const deletion = deletionOf(entry)
-    if (deletion === undefined) return
-    for (const [name, { queue }] of [...this.#byEntry]) if (queue === deletion.topic) this.onChange(name)
+    const deleted = deletedQueueOf(entry)
+    if (deleted === undefined) return
+    for (const [name, { queue }] of [...this.#byEntry]) if (queue === deleted) this.onChange(name)
   }
 
   onChange(name: string): void {
@@ -115,7 +116,7 @@ export class SubjectBindings {
       const name = `${prefix}${queue}/${printOf(value)}`
       if (this.#byEntry.has(name) === (change === 'bind')) continue
       if (change === 'bind') await registry.use(queue)
-      await tell(await entries.put(name, change === 'bind' ? value : '', registry.deletedAt(queue)))
+      await tell(await entries.put(name, change === 'bind' ? value : '', registry.queueDeletedAt(queue)))
     }
   }
 
@@ -124,7 +125,7 @@ export class SubjectBindings {
     const entry = entries.get(name)
     const binding = entry && parseValue(stored, entry.value)
     const queue = queueOf(name.slice(prefix.length))
-    if (entry === undefined || binding === undefined || entry.time <= registry.deletedAt(queue)) return undefined
+    if (entry === undefined || binding === undefined || entry.time <= registry.queueDeletedAt(queue)) return undefined
     return { ...filterOf(binding), queue, stored: binding }
   }
 }

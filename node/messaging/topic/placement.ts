@@ -25,7 +25,7 @@ import type { ZoneCopy } from './zone-copy.ts'
 export type CarryReason = TopicStatus['because'][number]
 
 export interface ReplicaPlacementOptions
-  extends Pick<RetentionOptions, 'neverDrop' | 'isSpared' | 'onFull' | 'neededFrom' | 'unreadFrom' | 'damage'>,
+  extends Pick<RetentionOptions, 'neverDrop' | 'isSpared' | 'queuedBytes' | 'neededFrom' | 'unreadFrom' | 'damage'>,
     Pick<UnsentOptions, 'me' | 'sync' | 'members' | 'clock' | 'joining'> {
   store: Store
   presence: Presence
@@ -292,6 +292,11 @@ export class ReplicaPlacement {
 
   *#logs(): Iterable<TopicLog> {
     for (const { log } of this.#held.values()) yield log
+  }
+
+  /** Whether this peer or another peer has the topic. */
+  has(topic: TopicName): boolean {
+    return (this.#held.has(topic) || this.#options.presence.carriersOf(topic).length > 0) && !this.isDeleted(topic)
   }
 
   known(): Set<TopicName> {

@@ -27,10 +27,10 @@ export interface RetentionOptions {
   settings(topic: TopicName): StoredSettings
   /** Whether the peer's limits also spare what the groups and durable subscriptions of a topic need. */
   neverDrop: boolean
-  /** Whether the topic stores a queue, or the messages of subjects. The peer's limits remove none of those. */
+  /** Whether the topic has messages that a queue has yet to import, or the messages of subjects. The peer's limits remove none of those. */
   isSpared(topic: TopicName): boolean
-  /** Called every few seconds while such a topic is full. */
-  onFull(topic: TopicName): void
+  /** Returns the size of the logs of queues on this peer, which count towards `totalBytesMax`. */
+  queuedBytes(): number
   /** Returns the oldest offset that a group or a durable subscription needs, or undefined if that is not known yet. */
   neededFrom(log: TopicLog): number | undefined
   /** Returns the oldest offset that a subscription on this peer has yet to read, or infinity. */
@@ -65,7 +65,7 @@ export class Retention {
   #ageNow: number
   #hasWarned = false
   /** Whether the records that must stay take their whole share of `totalBytesMax`. */
-  #isMemoryFull = false
+  isMemoryFull = false
   readonly #passes = new Serial()
 
   constructor(options: RetentionOptions) {
@@ -83,8 +83,7 @@ export class Retention {
     const { rule, isSpared, unsent, neverDrop, totalBytesMax = Number.POSITIVE_INFINITY } = this.#options
     const { maxBytes = Number.POSITIVE_INFINITY } = rule
     const { topic } = log
-    if (isOwn(topic) ? log.bytes > totalBytesMax * subjectsShare && isSpared(topic) : this.#isMemoryFull)
-      return 'memory'
+    if (isOwn(topic) ? log.bytes > totalBytesMax * subjectsShare && isSpared(topic) : this.isMemoryFull) return 'memory'
     if (log.bytes <= maxBytes) return undefined
     if (isSpared(topic)) return 'unacknowledged'
     if (isOwn(topic)) return undefined
@@ -132,7 +131,7 @@ export class Retention {
     if (settings.compact) return { segmentBytesMax: compactSegmentBytes(log) }
     if (kind === undefined && this.#options.damage?.lacksSettings) return {}
     if (kind === undefined) return stricter(this.#peerRuleOf(topic), settings)
-    // `group/journal/compaction` and `topic/cursor-compaction` shorten control topics.
+    // `topic/cursor-compaction` shortens control topics.
     if (isSummed(kind)) return {}
     // On an in-memory peer, this allowance comes on top of `totalBytesMax`.
     const share = Math.max(limits.passingBytesMin, (this.#options.totalBytesMax ?? Number.POSITIVE_INFINITY) / 16)
@@ -160,7 +159,6 @@ export class Retention {
     if (rule.maxAgeMs !== undefined) clock.tasks.run('save the time', this.#ageClock.save(state))
     // Iterate over a copy, so that the pass ends even if topics are opened faster than it visits them.
     for (const log of [...logs()]) {
-      if (this.fullnessOf(log) && this.#options.isSpared(log.topic)) this.#options.onFull(log.topic)
       const { maxAgeMs, maxBytes, maxRecords, segmentBytesMax } = this.#ruleOf(log)
       if ((maxAgeMs ?? maxBytes ?? maxRecords ?? segmentBytesMax) !== undefined || log.hasHidden)
         await this.#applyTo(log)
@@ -200,21 +198,23 @@ export class Retention {
 
   /** Removes the records that every reader has passed, largest topic first, until all fit into `totalBytesMax`. */
   async #limitTotal(): Promise<void> {
-    const { totalBytesMax, logs, isSpared, onMemory } = this.#options
+    const { totalBytesMax, logs, isSpared, onMemory, queuedBytes } = this.#options
     if (totalBytesMax === undefined) return
     const all = [...logs()]
     const largest = all.filter(({ topic }) => !isOwn(topic)).sort((a, b) => b.bytes - a.bytes)
-    const total = largest.reduce((sum, { bytes }) => sum + bytes, 0)
+    const queued = queuedBytes()
+    const total = largest.reduce((sum, { bytes }) => sum + bytes, queued)
     const among = total > unreadShareMax * totalBytesMax ? 'durable' : 'all'
     // The readers' progress is asked for early, so that it is known when the limit is reached.
     const starts = new Map(total > totalBytesMax / 2 ? largest.map((log) => [log, this.#keptInMemory(log, among)]) : [])
-    const kept = starts.entries().reduce((sum, [log, start = log.endOffset]) => sum + bytesFrom(log, start), 0)
-    this.#isMemoryFull = kept > keptShare * totalBytesMax
+    const kept = starts.entries().reduce((sum, [log, start = log.endOffset]) => sum + bytesFrom(log, start), queued)
+    this.isMemoryFull = kept > keptShare * totalBytesMax
     const bytesMax = replicatedShareMax * totalBytesMax
     const hasOverfullSubjects = all.some(
       ({ topic, bytes }) => isOwn(topic) && bytes > subjectsShare * bytesMax && isSpared(topic),
     )
-    onMemory(kept > bytesMax || hasOverfullSubjects)
+    // A queue's replicas must go on, or nothing could be acknowledged.
+    onMemory(kept - queued > bytesMax || hasOverfullSubjects)
     let excess = total - totalBytesMax
     for (const [log, keepFrom = 0] of starts) {
       if (excess <= 0) return

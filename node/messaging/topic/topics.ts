@@ -25,7 +25,7 @@ import type {
 } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { SigningKey } from '../../base/wire/key.ts'
-import { parseTopic } from '../../base/wire/topic.ts'
+import { parseTopic, schedulesTopic } from '../../base/wire/topic.ts'
 import type { Joining } from '../../cluster/members/joining.ts'
 import type { SecondDisk } from '../../cluster/members/second-disk.ts'
 import type { RegistryExchange } from '../../cluster/registry/exchange.ts'
@@ -59,7 +59,6 @@ import type { Traffic } from './traffic.ts'
 
 /** Records for the topic go to the queue's log. The log's leader copies them to the topic while it has readers. */
 export interface TopicOfLogQueue {
-  readonly writer: RecordWriter
   /** The feed that the copies name as their origin. */
   readonly feed: FeedId
   /** Resolves with the number of that feed's newest batch. */
@@ -86,6 +85,8 @@ export interface TopicsOptions
   refusalOf(topic: TopicName): Error | undefined
   /** Returns undefined unless the topic has the name of a queue that is on a log. */
   logQueueOf(topic: TopicName): TopicOfLogQueue | undefined
+  /** Returns the writer of a queue. With `creates`, the first write gives the queue its log. */
+  queueWriterOf(topic: TopicName, creates: boolean): RecordWriter | undefined
   logQueueNames(): TopicName[]
   random: Random
   hybrid: HybridClock
@@ -237,9 +238,9 @@ export class Topics {
     return new Sender<T>({ ...this.#partsOf(name), name, codec, gate, writer })
   }
 
-  /** A publish to the topic of a queue must reach that queue, even if the queue is on a log. */
-  #writerOf(topic: TopicName): RecordWriter {
-    return this.#options.logQueueOf(topic)?.writer ?? this.publishers.of(topic).publisher
+  /** A publish to the name of a queue must reach that queue. */
+  #writerOf(topic: TopicName, isQueue = topic === schedulesTopic): RecordWriter {
+    return this.#options.queueWriterOf(topic, isQueue) ?? this.publishers.of(topic).publisher
   }
 
   /** Only Grapevine's own records can pass the size limit of the peer. */
@@ -278,10 +279,10 @@ export class Topics {
     return settingsOf(settings)
   }
 
-  /** Publishes an encoded record. Unlike `publish`, it also works while the peer drains. */
-  append(topic: TopicName, record: RecordInput, confirmOptions: ConfirmOptions): Promise<Receipt> {
+  /** Publishes an encoded record. Unlike `publish`, it also works while the peer drains. `isQueue` creates a queue. */
+  append(topic: TopicName, record: RecordInput, confirmOptions: ConfirmOptions, isQueue?: true): Promise<Receipt> {
     if (this.state === 'closing' || this.state === 'closed') return Promise.reject(closedError())
-    return this.publishers.write(topic, record, confirmOptions, this.#limited(topic, this.#writerOf(topic)))
+    return this.publishers.write(topic, record, confirmOptions, this.#limited(topic, this.#writerOf(topic, isQueue)))
   }
 
   /** Resolves when what this peer has written to a control topic is confirmed like a publish. */

@@ -4,12 +4,11 @@
  *   Frame { oneof { Cards cards = 1; Digest digest = 2; Want want = 3; Carry carry = 4; Ping ping = 5; Ping pong = 6;
  *                   Bye bye = 7; Ask ask = 8; Answer answer = 9; Cards renewals = 10; Want reach = 11;
  *                   Want reached = 12; Bridge bridge = 13; Bridge seek = 14; Exchange registry = 15;
- *                   Pulse pulse = 16; bytes call = 17; Digest suspect = 18; Prints prints = 19; List list = 20; } }
+ *                   bytes call = 17; Digest suspect = 18; Prints prints = 19; List list = 20; } }
  *   Cards  { repeated { bytes card = 1; uint64 age_ms = 2; } items = 1; }     Want  { repeated bytes keys = 1; }
  *   Digest { repeated { bytes key = 1; uint64 issued = 2; } entries = 1; bool answer = 2; }
  *   Bridge { string topic = 1; repeated bytes keys = 2; bytes key = 3; }   Carry { string topic = 1; bool extra = 2; }
  *   Ask    { bytes id = 1; uint32 hops = 2; bytes question = 3; }             Ping  { uint64 nonce = 1; }
- *   Pulse  { uint64 run = 1; bool is_wanted = 2; }
  *   Prints { uint32 depth = 1; uint32 prefix = 2; bytes prints = 3; }   // 16 prints of 4 bytes, big-endian
  *   List   { uint32 depth = 1; uint32 prefix = 2; uint32 parts = 3; }
  *   Answer { bytes id = 1; bytes key = 2; bytes answer = 3; bytes signature = 4; }     Bye { string reason = 1; }
@@ -72,8 +71,6 @@ export type FriendFrame =
   | { type: 'registry'; message: Uint8Array }
   /** `node/cluster/members/calls.ts` decodes the message. */
   | { type: 'call'; message: Uint8Array }
-  /** A peer-level heartbeat that renews the leases of idle groups. See `node/messaging/group/membership/pulses.ts`. */
-  | { type: 'pulse'; run: number; isWanted: boolean }
   /** A question to all peers, with the hops that it may still travel. */
   | { type: 'ask'; id: Uint8Array; hops: number; question: Uint8Array }
   | { type: 'answer'; id: Uint8Array; key: Uint8Array; answer: Uint8Array; signature: Uint8Array }
@@ -94,7 +91,6 @@ const kinds = {
   bridge: 13,
   seek: 14,
   registry: 15,
-  pulse: 16,
   call: 17,
   suspect: 18,
   prints: 19,
@@ -184,9 +180,6 @@ function bodyOf(frame: FriendFrame): Uint8Array {
     case 'bye':
       out.text(1, frame.reason)
       break
-    case 'pulse':
-      out.int(1, frame.run).bool(2, frame.isWanted)
-      break
     case 'ask':
       out.bytes(1, frame.id).int(2, frame.hops).bytes(3, frame.question)
       break
@@ -243,8 +236,6 @@ export function decodeFriendFrame(bytes: Uint8Array): FriendFrame | undefined {
       return { type: 'pong', nonce: fields.int(1) }
     case kinds.bye:
       return { type: 'bye', reason: reasonOf(fields.text(1)) }
-    case kinds.pulse:
-      return { type: 'pulse', run: fields.int(1), isWanted: fields.bool(2) }
     case kinds.ask:
       return {
         type: 'ask',

@@ -66,7 +66,6 @@ export interface FriendsOptions {
   onCall(link: Link, message: Uint8Array): void
   /** Whether the peer was removed from the cluster and must not be dialled. */
   isRemoved(peer: PeerId): boolean
-  onPulse(peer: PeerId, pulse: { run: number; isWanted: boolean }): void
 }
 
 export async function createFriends(options: FriendsOptions): Promise<Friends> {
@@ -416,9 +415,6 @@ export class Friends implements LinkHandler {
         return
       case 'call':
         this.#options.onCall(link, frame.message)
-        return
-      case 'pulse':
-        this.#options.onPulse(link.peer, { run: frame.run, isWanted: frame.isWanted })
         return
       case 'ping':
         link.send(encodeFriendFrame({ type: 'pong', nonce: frame.nonce }))

@@ -1,11 +1,9 @@
 import { limits } from '../../base/limits.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { PeerId } from '../../base/types.ts'
-import { schedulesTopic } from '../../base/wire/topic.ts'
 import { Application } from '../../broker/application.ts'
 import { Broker } from '../../broker/broker.ts'
 import { Connections } from '../../broker/connections.ts'
-import { ConsumerRanks } from '../../broker/consumer-ranks.ts'
 import { Endpoints } from '../../broker/endpoints.ts'
 import { Inventory } from '../../broker/inventory.ts'
 import { storedSizes } from '../../broker/namespace-contents.ts'
@@ -48,7 +46,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   const { options, ports, events, peer, onClose } = assembly
   const { clock, random } = ports
   const { store, host, presence, entries, exchange, calls, members, friends, sync } = modules
-  const { placement, topics, groups, logs } = modules
+  const { placement, topics, logs } = modules
   const { view } = modules
   const tell = view.write
   const registryFetched = () => topics.joined().then(() => exchange.level())
@@ -58,7 +56,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     clock,
     known,
     describePeer: () => peer.about(),
-    describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, groups }),
+    describeRecord: (feed, index) => describeRecord(feed, index, { me: host.id, placement, sync, logs }),
   })
   const membership = new Membership({
     ...modules,
@@ -90,8 +88,6 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   onClose(() => users.close())
   const others = () => known().filter((id) => id !== host.id && presence.card(id)?.role !== 'guest')
   const connections = new Connections({ me: host.id, calls, clock, others })
-  const ranks = new ConsumerRanks({ me: host.id, calls, clock: host.clock, others })
-  onClose(() => ranks.close())
   const { tenancy } = users.accounts
   const usage = new Usage({
     tenancy,
@@ -135,14 +131,13 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     onLimit: events.onLimit,
   })
   onClose(() => pressure.close())
-  const administration = { pressure, parameters, inventory, users, connections, ranks, tenancy, usage, hasNamespace }
+  const administration = { pressure, parameters, inventory, users, connections, tenancy, usage, hasNamespace }
   const forwarding = () => modulesOf(assembly)
   const parts = { ...modules, ...administration, pushes, clock, random, endpoints, events, latestOutageAt, forwarding }
   const scheduler = new Scheduler({
     parts,
     registry: entries,
     tell,
-    isUsed: () => placement.known().has(schedulesTopic),
   })
   onClose(() => scheduler.close())
   const [broker, application] = [new Broker({ ...parts, namespaces }), new Application(parts, scheduler)]
@@ -187,7 +182,9 @@ async function resume(assembly: Assembly, modules: Modules): Promise<void> {
   // If the peer crashed, the registry can still have entries for its old temporary queues and their bindings.
   routing.temporary.withdrawLeftovers()
   temporary.withdrawLeftovers()
+  modules.requests.withdrawLeftovers()
   modules.commits.start()
+  modules.importer.start()
   modules.scheduler.start()
   queues.rules.start()
   modules.pushes.start()

@@ -28,16 +28,15 @@ import type { View } from '../../cluster/registry/view.ts'
 import type { Gate } from '../../cluster/secret/gate.ts'
 import type { Commits } from '../../messaging/commit/commits.ts'
 import type { Groups } from '../../messaging/group/groups.ts'
-import type { Pulses } from '../../messaging/group/membership/pulses.ts'
 import type { PatternGroups } from '../../messaging/group/pattern/pattern-groups.ts'
 import type { Logs } from '../../messaging/log-api/logs.ts'
 import type { Pushes } from '../../messaging/push/pushes.ts'
 import type { HeldSends } from '../../messaging/queue/held-sends.ts'
 import type { Policies } from '../../messaging/queue/policies.ts'
 import type { Queues } from '../../messaging/queue/queues.ts'
-import type { Requests } from '../../messaging/queue/requests.ts'
 import type { Absences } from '../../messaging/queue/temporary/absences.ts'
 import type { TemporaryQueues } from '../../messaging/queue/temporary/queues.ts'
+import type { Requests } from '../../messaging/request/requests.ts'
 import type { Routing } from '../../messaging/routing/routing.ts'
 import type { Subjects } from '../../messaging/subject/subjects.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
@@ -51,6 +50,7 @@ import type { Presence } from '../../network/presence/presence.ts'
 import type { Sync } from '../../network/sync/sync.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
 import type { Store } from '../../storage/store/store.ts'
+import type { Import } from '../../upgrade/import.ts'
 import type { Membership } from '../mesh/membership.ts'
 import type { Mesh } from '../mesh/mesh.ts'
 import type { CheckedOptions } from '../options.ts'
@@ -98,7 +98,6 @@ export interface NetworkModules {
   pair: Pair
   registry: TopicRegistry
   queueRegistry: QueueRegistry
-  pulses: Pulses
   calls: Calls
   joining: Joining
   members: Members
@@ -117,6 +116,7 @@ export interface MessagingModules {
   policies: Policies
   temporary: TemporaryQueues
   queues: Queues
+  importer: Import
   heldSends: HeldSends
   unmet: UnmetOptions
   requests: Requests

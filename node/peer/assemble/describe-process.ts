@@ -22,7 +22,7 @@ export async function describeProcess(
     ...memory,
     upMs: Math.floor(ports.clock.now()) - logs.run,
     isDiskFull: events.storage !== 'open',
-    isDraining: groups.isDraining,
+    isDraining: logs.queues.isDraining,
     freeBytes: space.freeBytes,
     freeBytesMin: space.freeBytesMin,
     blockedBy: pressure.shortage ?? (events.storage === 'full' ? 'disk' : undefined),

@@ -8,7 +8,7 @@ import type { Assembly, MessagingModules, NetworkModules } from './assembly.ts'
 
 export function watchDisk(
   { events }: Assembly,
-  { store, presence, members, logs, groups }: NetworkModules & MessagingModules,
+  { store, presence, members, logs }: NetworkModules & MessagingModules,
 ): void {
   const { space } = store
   space.needOf = (topic: TopicName, batches: readonly Batch[]): Need => {
@@ -18,7 +18,6 @@ export function watchDisk(
     // While most disks are low, no peer accepts new records, so only the last few are still on their way.
     return topic === commitsTopic || members.areLowOnDisk ? 'needed' : 'bulk'
   }
-  space.onRefused = (topic) => groups.wakeOn(topic)
   const onChange = () => {
     if (space.isLow === members.isLowOnDisk(members.me)) return
     presence.setLowOnDisk(space.isLow)

@@ -1,20 +1,21 @@
 import { sendErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
+import { forwardingQueue } from '../../base/wire/namespace.ts'
 import { commitsTopic, hasWildcard, isLogTopic, isOwn, parseTopic, schedulesTopic } from '../../base/wire/topic.ts'
 import { MeshSchemas } from '../../broker/schemas.ts'
 import { UnmetOptions } from '../../broker/unmet-options.ts'
 import { Commits } from '../../messaging/commit/commits.ts'
-import { appendDeadLetter } from '../../messaging/group/delivery/dead-letter.ts'
 import { Groups } from '../../messaging/group/groups.ts'
+import { NeededRecords } from '../../messaging/group/needed-records.ts'
 import { PatternGroups } from '../../messaging/group/pattern/pattern-groups.ts'
+import { appendDeadLetter } from '../../messaging/lending/dead-letter.ts'
 import { Logs } from '../../messaging/log-api/logs.ts'
-import { finishIn } from '../../messaging/queue/classic/classic.ts'
 import { HeldSends } from '../../messaging/queue/held-sends.ts'
 import { NameRace } from '../../messaging/queue/name-race.ts'
 import { Policies } from '../../messaging/queue/policies.ts'
 import { Queues } from '../../messaging/queue/queues.ts'
-import { Requests } from '../../messaging/queue/requests.ts'
 import { TemporaryQueues } from '../../messaging/queue/temporary/queues.ts'
+import { Requests } from '../../messaging/request/requests.ts'
 import { DeadLetters } from '../../messaging/routing/dead-letters.ts'
 import { Routing } from '../../messaging/routing/routing.ts'
 import type { SubjectCopies } from '../../messaging/routing/subject-copies.ts'
@@ -27,6 +28,7 @@ import { Topics } from '../../messaging/topic/topics.ts'
 import { Traffic } from '../../messaging/topic/traffic.ts'
 import { ZoneCopy } from '../../messaging/topic/zone-copy.ts'
 import { DeadLetterUpgrade } from '../../upgrade/dead-letters.ts'
+import { Import } from '../../upgrade/import.ts'
 import { QueueRuleUpgrade } from '../../upgrade/queue-rules.ts'
 import { type Assembly, type MessagingModules, modulesOf, type NetworkModules } from './assembly.ts'
 import { queueHostOf } from './queue-host.ts'
@@ -60,18 +62,16 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     placedOf: (topic) => logs.placements.peersOf(topic),
     retention: options.retention,
     neverDrop: options.neverDrop,
-    isSpared: (topic) => {
-      if (isOwn(topic)) return topic.startsWith(topicPrefixes.messages)
-      return !logs.queues.has(topic) && queues.rules.catalog.kindsOf(topic).length > 0
-    },
-    neededFrom: (log) => groups.needed.from(log),
+    isSpared: (topic) => (isOwn(topic) ? topic.startsWith(topicPrefixes.messages) : importer.holdsMessages(topic)),
+    neededFrom: (log) => needed.from(log),
     unreadFrom: (topic, among) => topics.readers.unreadFrom(topic, among),
-    onFull: (topic) => assembly.modules?.queues.rules.onFull(topic),
+    queuedBytes: () => logs.queues.bytes(),
     onCarrying: (topic, because) => {
+      if (!isLogTopic(topic)) importer.lookSoon()
+      logs.queues.wake(topic)
       if (!isOwn(topic)) events.emit({ type: 'carrying', topic, because })
       else if (isLogTopic(topic)) logs.beginTicking()
       else if (topic === commitsTopic) commits.onStored()
-      else if (topic === schedulesTopic) assembly.modules?.scheduler.onStored()
       else subjects.onHeld(topic)
     },
     onReleased: (topic) => {
@@ -99,6 +99,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     },
     lengthLimitOf: (topic) => queues.rules.intake.lengthLimitOf(topic),
     logQueueOf: (topic) => logs.queues.open(topic),
+    queueWriterOf: (topic, creates) => logs.queues.writerOf(topic, creates),
     logQueueNames: () => logs.queues.names(),
     state: store.state,
     placement,
@@ -117,20 +118,16 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
   })
   onClose(() => topics.close())
   const shared = { ...base, placement, topics }
-  const groups: Groups = new Groups({
+  const importer: Import = new Import({
     ...shared,
-    deadLettersOf: (member) => queues.deadOf(member),
-    isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
-    recovery: () => commits.recovery,
-    isAnyLowOnDisk: () => members.isAnyLowOnDisk,
-    hasRefused: (topic) => store.space.refused.has(topic),
-    hasOutlasted: (peer) => members.hasOutlasted(peer),
-    sendDeadLetter: (member, ...dead) =>
-      deadLetters.sendOf({ ...member.options, rules: queues.rulesOf(member) }, ...dead),
+    clock: host.clock,
+    space: store.space,
+    queues: () => queues,
+    commitsRecovered: () => commits.recovery,
+    onProgress: (queue, moved, isDone) => events.emit({ type: 'importing', queue, moved, isDone }),
   })
-  onClose(() => groups.close())
-  const patternGroups = new PatternGroups({ ...shared, groups, deadLettersOf: (member) => queues.deadOf(member) })
-  onClose(() => patternGroups.close())
+  onClose(() => importer.close())
+  onClose(presence.onChange(() => importer.lookSoon()))
   const registryFetched = async () => {
     await topics.joined()
     await exchange.level()
@@ -143,7 +140,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     firstFetchEnded: () => topics.searched().then(() => exchange.level()),
     firstVisit: () => (secondDisk.isNeeded ? exchange.levelWithFirstFriend() : undefined),
   })
-  const policies: Policies = new Policies(entries, tell, (queue) => queues.engines.isQuorum(queue as TopicName))
+  const policies: Policies = new Policies(entries, tell, (queue) => queues.rules.catalog.isQuorum(queue as TopicName))
   const subjectCopies: SubjectCopies = (message) => modulesOf(assembly).broker.subjectCopies(message)
   const routing: Routing = new Routing({
     ...shared,
@@ -151,7 +148,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     policies,
     heldSends,
     registry: entries,
-    senderTo: (queue) => queues.engines.senderTo(queue),
+    senderTo: (queue) => queues.senderTo(queue),
     temporary: () => temporary,
     rules: () => queues.rules,
     registryFetched,
@@ -178,20 +175,22 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     heldSends,
     logEngine: () => logs.queues,
     pushes: () => modulesOf(assembly).pushes,
-    groups,
-    registry: entries,
-    race,
+    stored: () => importer,
+    warn: (event) => events.warn(event)(),
     policies,
     steady: host.clock,
     bindings: routing.queues,
     isTemporary: (name) => temporary.has(name),
-    refreshRegistry: () => topics.joined().then(() => exchange.current()),
+    registryFetched,
     onDead: (...dead) => deadLetters.send(...dead),
     deriverOf: (catalog) => new QueueRuleUpgrade({ registry: network.queueRegistry, catalog, view, clock }),
-    onSweep: () => deadLetterUpgrade.look(),
   })
   onClose(() => queues.rules.close())
   onClose(() => heldSends.release())
+  const groups: Groups = new Groups({ ...shared, queues, stored: importer })
+  const needed: NeededRecords = new NeededRecords({ ...shared, queues, stored: importer })
+  const patternGroups = new PatternGroups(groups)
+  onClose(() => patternGroups.close())
   const deadLetters: DeadLetters = new DeadLetters({
     topics,
     queues,
@@ -202,15 +201,29 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     delay: (...letter) => modulesOf(assembly).scheduler.delay(...letter),
   })
   const deadLetterUpgrade: DeadLetterUpgrade = new DeadLetterUpgrade({ queues, deadLetters, view, clock })
-  const requests = new Requests({ ...shared, groups })
+  const requests = new Requests({
+    ...shared,
+    registry: entries,
+    steady: host.clock,
+    refreshRegistry: () => topics.joined().then(() => exchange.current()),
+  })
   onClose(() => requests.close())
   const logs: Logs = new Logs({
     ...shared,
-    queueHost: queueHostOf({ ...shared, queues, groups, deadLetters }),
+    queueHost: queueHostOf({
+      ...shared,
+      queues,
+      deadLetters,
+      importer,
+      onReplica: (name) => {
+        if (name === schedulesTopic) assembly.modules?.scheduler.onStored()
+        if (name === forwardingQueue && assembly.modules !== undefined) deadLetterUpgrade.start()
+      },
+    }),
     registry: entries,
     sendDeadLetter: async (to, letter) => {
       await appendDeadLetter(topics, parseTopic(to), letter)
-      queues.rules.catalog.addKind(to, 'dead-letters')
+      queues.rules.catalog.onDeadLetter(to)
     },
     deadLettersIn: (name) => queues.openWithCurrentSettings(name),
     routing,
@@ -237,7 +250,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
       modulesOf(assembly).broker.users.accounts.find(user)?.may('write', namespace, subject) === false,
     deleteQueue: async (queue) => {
       await view.lookUp()
-      if (queues.rules.catalog.has(queue)) await groups.deleteQueue(queue)
+      if (queues.rules.catalog.has(queue)) await queues.delete(queue)
     },
   })
   onClose(() => subjects.close())
@@ -247,19 +260,10 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     wallTime: () => clock.now(),
     isHere: (peer) => !members.isUnreachable(peer) && isHere(peer),
     isOnLog: (name) => logs.queues.has(name),
-    reachesMajority: (name) => {
-      const member = logs.queues.has(name) ? undefined : queues.memberOf(name)
-      return member?.options.settings.quorum ? member.receipts.reachesMajority() : undefined
-    },
-    openQueue: async (name) => {
-      const { catalog } = queues.rules
-      if (name === schedulesTopic)
-        return { finish: (receipt) => finishIn(modulesOf(assembly).scheduler.member(), receipt) }
-      if (!catalog.has(name)) await view.lookUp()
-      return catalog.has(name) ? queues.openWithCurrentSettings(name) : undefined
-    },
+    openQueue: (name) => queues.find(name),
+    finishStored: (queue, receipt) => importer.finish(queue, receipt),
   })
   onClose(() => commits.close())
   const modules = { placement, topics, groups, patternGroups, routing, policies, temporary, queues, requests, logs }
-  return { ...modules, heldSends, subjects, schemas, commits, unmet }
+  return { ...modules, heldSends, subjects, schemas, commits, unmet, importer }
 }

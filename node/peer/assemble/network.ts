@@ -27,20 +27,17 @@ import { Registry } from '../../cluster/registry/registry.ts'
 import { TopicRegistry, topicKinds } from '../../cluster/registry/topics.ts'
 import { View } from '../../cluster/registry/view.ts'
 import { createGate } from '../../cluster/secret/start.ts'
-import { Pulses } from '../../messaging/group/membership/pulses.ts'
 import { growthKind, logKind } from '../../messaging/log/catalog/entries.ts'
 import { logDefaultsKind } from '../../messaging/log/catalog/namespace-defaults.ts'
 import { placementKind } from '../../messaging/log/placement/placements.ts'
 import { logBindingKind } from '../../messaging/log-binding/entries.ts'
-import { queueEngineKind } from '../../messaging/queue/engines.ts'
 import { policyKinds } from '../../messaging/queue/policies.ts'
-import { soleConsumerKind } from '../../messaging/queue/sole-consumers.ts'
 import { Absences } from '../../messaging/queue/temporary/absences.ts'
+import { responderKind } from '../../messaging/request/calls.ts'
 import { routingKinds } from '../../messaging/routing/entries.ts'
 import { subjectBindingKind } from '../../messaging/subject/bindings.ts'
 import { newestElsewhere } from '../../messaging/topic/newest-times.ts'
 import { requiredSchemaKind } from '../../messaging/topic/schema-gate.ts'
-import { encodeFriendFrame } from '../../network/friends/frame.ts'
 import { createFriends, type Friends } from '../../network/friends/friends.ts'
 import { withoutPeerId } from '../../network/host/address.ts'
 import { createHost } from '../../network/host/host.ts'
@@ -137,7 +134,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     onChange: (peer) => {
       later().routing.onPeer(peer)
       later().temporary.onPeer(peer)
-      later().queues.rules.onPeer(peer)
+      later().queues.rules.usage.onPeer(peer)
     },
     onRestart: (peer) => {
       later().temporary.endEarlierRuns(peer)
@@ -153,10 +150,9 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     kinds: [
       ...topicKinds,
       queueKind,
-      soleConsumerKind,
+      responderKind,
       ...policyKinds,
       parameterKind,
-      queueEngineKind,
       clusterSettingKind,
       quotaKind,
       namespaceKind,
@@ -224,15 +220,6 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     joined: () => later().topics.joined(),
   })
   const tell = view.write
-  const pulses = new Pulses({
-    clock,
-    random,
-    send: (pulse, to) => {
-      const frame = encodeFriendFrame({ type: 'pulse', ...pulse })
-      for (const link of friends.links()) if (to === undefined || link.peer === to) link.send(frame)
-    },
-  })
-  onClose(() => pulses.close())
   const registry = new TopicRegistry(entries, view, {
     newestTime: (topic) =>
       Math.max(
@@ -241,6 +228,10 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
         later().logs.queues.catalog.find(topic)?.since ?? 0,
       ),
     newestElsewhere: (topic) => newestElsewhere({ calls, clock, placement: later().placement }, topic),
+    logsOf: (topic, withGroups) => {
+      const { catalog } = later().logs.queues
+      return (withGroups ? catalog.under(topic) : catalog.allOf(topic)).map(({ entry }) => entry.id)
+    },
   })
   const queueRegistry = new QueueRegistry(entries, registry, tell)
   const calls = new Calls({ me: host.id, clock, random, friends: () => friends })
@@ -317,7 +308,6 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     onFriend: (peer) => events.emit({ type: 'friend-joined', peer }),
     onLost: (peer, reason) => {
       events.emit({ type: 'friend-left', peer, reason })
-      pulses.onLost(peer)
       later().topics.recheck()
     },
     onMisbehaved: (peer, reason) => events.emit({ type: 'misbehaved', peer, reason }),
@@ -328,14 +318,12 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     onQuestion: (question) => later().mesh.answer(question),
     onLink: (link) => {
       exchange.onLink(link)
-      pulses.onFriend(link.peer)
       claims.onLink(link)
       calls.onLink(link)
       if (assembly.modules) pair.look()
     },
     onCall: (link, message) => calls.onMessage(link, message),
     isRemoved: (peer) => members.entries.removalOf(peer) === 'done',
-    onPulse: (peer, pulse) => pulses.onPulse(peer, pulse),
     onRegistryMessage: (link, message) => exchange.onMessage(link, message),
   })
   onClose(() => friends.leave())
@@ -387,7 +375,6 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     pair,
     registry,
     queueRegistry,
-    pulses,
     calls,
     joining,
     members,

@@ -1,44 +1,51 @@
-/** Gives the log engine of queues what it needs from the other modules. */
-import { GrapevineError } from '../../base/errors.ts'
-import { limits } from '../../base/limits.ts'
-import { KnownControls } from '../../messaging/group/cleanup/other-readers.ts'
-import type { QueueHost } from '../../messaging/queue/backend.ts'
+/** Gives the lending core what it needs from the other modules. */
+
+import type { TopicName } from '../../base/types/common.ts'
+import { isOwn } from '../../base/wire/topic.ts'
+import type { TopicRegistry } from '../../cluster/registry/topics.ts'
+import type { Importer, QueueHost } from '../../messaging/lending/host.ts'
 import { noRules } from '../../messaging/queue/rules.ts'
 import type { DeadLetters } from '../../messaging/routing/dead-letters.ts'
+import type { OnLimit } from '../../messaging/topic/stall-alerts.ts'
 import type { Modules } from './assembly.ts'
 
-type Parts = Pick<Modules, 'queues' | 'groups' | 'topics' | 'placement' | 'presence' | 'host'> & {
+interface Parts extends Pick<Modules, 'queues' | 'topics' | 'placement'> {
+  topicRegistry: TopicRegistry
   deadLetters: DeadLetters
+  importer: Importer
+  onLimit: OnLimit
+  onReplica(name: TopicName): void
 }
 
-export function queueHostOf({ queues, groups, topics, placement, presence, host, deadLetters }: Parts): QueueHost {
-  const { engines } = queues
+export function queueHostOf(parts: Parts): QueueHost {
+  const { queues, topics, placement, topicRegistry, deadLetters, importer, onLimit } = parts
   const { catalog } = queues.rules
-  let known: { controls: KnownControls; until: number } | undefined
+  const endWarnings = new Map<string, () => void>()
   return {
     bytesMax: placement.topicBytesMax,
-    settingsOf: (name, isFifo) => engines.settingsOf(name, isFifo),
+    placement,
+    importer,
+    settingsOf: (log) => queues.settingsOf(log),
     rulesOf: (name) => catalog.rulesOf(name) ?? noRules,
-    isPaused: (name) => catalog.isPaused(name) || catalog.rulesOf(name)?.isStream === true,
-    isDraining: () => groups.isDraining,
-    sendDeadLetter: async (topic, ...dead) => {
-      const queue = engines.logs.open(topic)
-      if (queue === undefined) throw new GrapevineError('TopicDeleted', `queue ${topic} was deleted`, { topic })
-      await deadLetters.sendOf({ topic, settings: queue.settings, rules: catalog.rulesOf(topic) }, ...dead)
+    isCompacted: (topic) => Boolean(topicRegistry.settings(topic).compact),
+    deletedAt: (name) => topicRegistry.queueDeletedAt(name),
+    create: (name) => queues.create(name),
+    sendDeadLetter: (log, ...dead) => {
+      const source = { topic: log.group?.topic ?? log.name, settings: queues.settingsOf(log) }
+      return deadLetters.sendOf({ ...source, rules: catalog.rulesOf(log.name) }, ...dead)
     },
-    onMoved: (name) => {
-      queues.onMoved(name)
-      topics.patterns.watch.onTopic(name)
+    onLog: ({ name }) => {
+      queues.rules.onRules(name)
+      if (!isOwn(name)) topics.patterns.watch.onTopic(name)
     },
-    topicEndOf: (name) =>
-      placement.openedLog(name)?.endOffset ?? (presence.carriersOf(name).length > 0 ? -1 : undefined),
-    openClassic: (name) => queues.openClassic(name),
+    onReplica: ({ name }) => parts.onReplica(name),
+    onSkipped: ({ topic, name }, count) => {
+      const reason = `Retention has removed ${count} records of ${topic} before group ${name} had acknowledged them. Raise the topic's retention, add consumers, or start the peers with --never-drop`
+      endWarnings.get(`${topic}/${name}`)?.()
+      endWarnings.set(`${topic}/${name}`, onLimit('retention', reason, topic))
+    },
+    topicEndOf: (name) => queues.topicEndOf(name),
     subscribed: () => topics.readers.subscribed(),
-    hasDurableReaders: (name) => {
-      const now = host.clock.now()
-      if (known === undefined || now > known.until)
-        known = { controls: new KnownControls(placement.known()), until: now + limits.logTickMs }
-      return known.controls.othersOf(name).length > 0
-    },
+    hasDurableReaders: (name) => queues.hasDurableReaders(name),
   }
 }

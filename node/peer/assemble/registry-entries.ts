@@ -1,12 +1,17 @@
 import { isOwn } from '../../base/wire/topic.ts'
 import { clusterSettingKind } from '../../cluster/members/second-disk.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
-import { configuredBy, type Deletion, deletionOf } from '../../cluster/registry/topics.ts'
+import { configuredBy, type Deletion, deletedQueueOf, deletionOf } from '../../cluster/registry/topics.ts'
 
 import type { Assembly, Modules } from './assembly.ts'
 
 export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   const { modules, members, events } = assembly
+  const queue = deletedQueueOf(entry)
+  if (queue !== undefined) {
+    modules?.topics.traffic.flows.queue.delete(queue)
+    modules?.logs.queues.onDeleted(queue, entry.author === modules.host.id)
+  }
   const described = members?.entries.onEntry(entry)
   if (described !== undefined) {
     members?.disks.onEntry(described)
@@ -51,13 +56,12 @@ export function noteFacts({ damage, broker, members, host }: Modules): void {
 
 async function onDeleted({ modules, events }: Assembly, deletion: Deletion): Promise<void> {
   if (modules === undefined) return
-  const { host, placement, topics, groups } = modules
+  const { host, placement, topics, patternGroups } = modules
   const { topic, by } = deletion
   if (deletion.subscription !== undefined) return topics.onDeleted(deletion)
-  topics.traffic.flows.queue.delete(topic)
-  modules.logs.queues.onDeleted(topic, by === host.id)
+  patternGroups.onDeleted(topic)
   const log = placement.openedLog(topic)
   const event = { topic, by, records: log?.records ?? 0, own: log?.recordsOf(host.id) ?? 0 }
-  await Promise.all([placement.onDeleted(topic), topics.onDeleted(deletion), groups.onDeleted(deletion)])
+  await Promise.all([placement.onDeleted(topic), topics.onDeleted(deletion)])
   if (log !== undefined && !isOwn(topic)) events.emit({ type: 'topic-deleted', ...event })
 }

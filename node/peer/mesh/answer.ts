@@ -8,7 +8,6 @@ import type { FeedId, MeshPeer, PeerId, RecordSight } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { publicKeyOf } from '../../base/wire/key.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
-import { feed } from '../../messaging/group/journal/message.ts'
 
 export type Question = { about: 'peer' } | { about: 'record'; feed: FeedId; index: number }
 
@@ -18,6 +17,10 @@ const peerId = z.string().transform((text) => {
   return text as PeerId
 })
 const topicName = z.string().transform((text) => parseTopic(text))
+const feed = z
+  .string()
+  .regex(/^[0-9a-f]{32}$/)
+  .transform((text) => text as FeedId)
 const whole = z.int().min(0)
 /** Control characters are not allowed, because answers are printed on terminals. */
 const printable = z.string().regex(/^\P{C}*$/u)
@@ -41,7 +44,6 @@ const aboutRecord = z.object({
     .array(
       z.object({
         group: printable.max(limits.topicBytesMax),
-        slot: whole,
         holder: peerId.optional(),
         attempts: whole,
         done: z.boolean(),

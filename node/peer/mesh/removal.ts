@@ -59,7 +59,7 @@ export class Removal {
     const guests = all.some((each) => each.name === name)
       ? []
       : memberList.guests().filter(({ isInMemory }) => !isInMemory)
-    // A peer in memory is no longer listed after its death, but a group with `quorum` still counts its vote.
+    // A peer in memory is no longer listed after its death, but its vote may still count.
     const isUnlisted = !all.some(({ id }) => id === name) && !guests.some(({ id }) => id === name)
     if (
       force &&

@@ -59,7 +59,6 @@ export class Exposition {
       'Records of a topic that this peer has ever stored',
       'topic',
     )
-    const slots = gauge('group_slots_held', 'Slots of a group that this peer holds', 'topic', 'group')
     const served = gauge('served_info', 'A protocol that this peer serves to clients', 'protocol', 'endpoint')
     const ofClient = ['protocol', 'address', 'client', 'user'] as const
     const connections = gauge('client_connections', 'Open connections of a client', ...ofClient)
@@ -83,7 +82,7 @@ export class Exposition {
       setTotal(removed, {}, status.removedByRetention ?? 0)
       setTotal(sent, {}, status.bytes.sent)
       setTotal(received, {}, status.bytes.received)
-      for (const each of [roundTrip, ...Object.values(ofTopic), appended, slots]) each.reset()
+      for (const each of [roundTrip, ...Object.values(ofTopic), appended]) each.reset()
       // The clock counts whole milliseconds, so a shorter round trip is rounded up instead of being reported as 0.
       for (const { id, rttMs } of snapshot.friends)
         if (rttMs !== undefined) roundTrip.set({ friend: id }, Math.max(1, rttMs) / 1000)
@@ -92,7 +91,6 @@ export class Exposition {
         for (const [name, metric] of Object.entries(ofTopic)) metric.set(of, each[name as keyof typeof ofTopic])
         setTotal(appended, of, each.endOffset)
       }
-      for (const { held, ...of } of snapshot.slots) slots.set(of, held)
       for (const each of [served, connections, requests, waiting, inFlight]) each.reset()
       for (const { protocol, endpoint, clients } of status.serves ?? []) {
         served.set({ protocol, endpoint }, 1)

@@ -50,7 +50,7 @@ export function inventoryText({ inventory, links, status }: Snapshot): string {
 
 function queueText({ queues }: Snapshot['inventory'], { ofQueue }: LinkSources): string[] {
   // Most temporary queues have random names and are empty.
-  const shown = queues.filter(({ engine, backlog }) => engine !== 'temporary' || backlog !== 0)
+  const shown = queues.filter(({ isTemporary, backlog }) => !isTemporary || backlog !== 0)
   const gauge = family(shown, ({ storedName }) => ({ queue: storedName }))
   return [
     gauge('queue_records', 'Messages of a queue, by state', ({ ready, inFlight, delayed }) =>
@@ -64,8 +64,8 @@ function queueText({ queues }: Snapshot['inventory'], { ofQueue }: LinkSources):
     gauge('queue_max_length', 'The length limit of a queue', ({ maxLength }) => maxLength),
     gauge('queue_holds_dead_letters', '1 for a dead-letter queue', (queue) => queue.holdsDeadLetters || undefined),
     gauge('queue_linked', '1 if a link forwards a queue', (queue) => ofQueue(queue) !== undefined || undefined),
-    gauge('queue_offline', '1 if a queue on a log has no majority', (queue) =>
-      queue.engine === 'log' ? queue.isOffline : undefined,
+    gauge('queue_offline', '1 if a queue has no majority', (queue) =>
+      queue.isTemporary ? undefined : queue.isOffline,
     ),
   ]
 }

@@ -40,8 +40,6 @@ export class DiskSpace {
   needOf: (topic: TopicName, batches: readonly Batch[]) => Need = () => 'bulk'
   /** The topics of which a write was refused since the disk became tight. */
   readonly refused = new Set<TopicName>()
-  /** Called when a topic is added to `refused`. */
-  onRefused: ((topic: TopicName) => void) | undefined
   readonly #options: SpaceOptions
   readonly #listeners = new Set<() => void>()
   readonly #timer: Timer | undefined
@@ -72,10 +70,7 @@ export class DiskSpace {
     // A write without batches starts a new segment, so that the previous one can be removed.
     const needOf = () => (batches.length === 0 ? 'urgent' : this.needOf(topic, batches))
     const refuse = (error: unknown) => {
-      if (this.isTight && !this.refused.has(topic)) {
-        this.refused.add(topic)
-        this.onRefused?.(topic)
-      }
+      if (this.isTight) this.refused.add(topic)
       return Promise.reject(error)
     }
     if (this.isTight && needOf() === 'bulk') return refuse(this.refusal(topic))

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import type { FeedId, PeerId } from '../../../node/base/types.ts'
 import { Backlog } from '../../../node/messaging/group/delivery/backlog.ts'
-import type { Delivery } from '../../../node/messaging/group/delivery/delivery.ts'
 import type { BacklogEntry } from '../../../node/messaging/group/delivery/queued-record.ts'
+import type { Delivery } from '../../../node/messaging/lending/client/delivery.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('group')

@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { Bundler } from '../../../node/messaging/group/delivery/bundler.ts'
+import { Bundler } from '../../../node/messaging/lending/leader/bundler.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 

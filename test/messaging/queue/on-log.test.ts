@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert'
 import { GrapevineError } from '../../../node/base/errors.ts'
 import { limits } from '../../../node/base/limits.ts'
-import type { SentRecord } from '../../../node/messaging/queue/backend.ts'
+import type { SentRecord } from '../../../node/messaging/lending/host.ts'
 import { simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'

@@ -1,7 +1,7 @@
 /** Requests between simulated peers. */
 import * as assert from 'uvu/assert'
 import { closedError } from '../../../node/base/errors.ts'
-import { Requests, type RequestsOptions } from '../../../node/messaging/queue/requests.ts'
+import { Requests, type RequestsOptions } from '../../../node/messaging/request/requests.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { handClock } from '../../helper/clock.ts'
 import { refusal } from '../../helper/refusal.ts'

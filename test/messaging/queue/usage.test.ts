@@ -10,8 +10,7 @@ test('a hold that arrives while the peer closes starts no timer', async () => {
   const usage = new Usage({
     clock: { now: () => 0, after: (ms) => timers.push(ms) && { cancel: () => timers.pop() } },
     calls: { serve: (_, handler) => (answer = handler) },
-    deadLettersSent: async () => undefined,
-    unsettledHere: async () => 0,
+    settled: async () => undefined,
   })
   await answer({ queue: 'jobs', about: 'hold', id: 'before' })
   assert.is(timers.length, 1)

@@ -86,9 +86,9 @@ export const accessApi = {
     answers: answer<NamespaceSummary>('NamespaceSummary'),
   },
   'POST /v1/namespace/configure': {
-    summary: 'Changes the given limits of a namespace, or the engine of its new queues. `null` removes a setting.',
+    summary: 'Changes the given limits of a namespace. `null` removes a setting.',
     needs: 'administrator',
-    body: named.extend({ ...changedLimits, queueEngine: z.enum(['classic', 'log']).nullish() }),
+    body: named.extend(changedLimits),
     answers: answer<NamespaceSummary>('NamespaceSummary'),
   },
   'POST /v1/namespace/delete': {

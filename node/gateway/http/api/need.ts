@@ -41,6 +41,8 @@ export interface Permit {
   /** For a request that publishes to an exchange. */
   requireExchange(stored: unknown, route: unknown): void
   deadLetterExchangeOf(queue: unknown): string | undefined
+  /** Whether the queue is new, or has other settings than these. */
+  wouldChange(queue: unknown, settings: object): boolean
   /** `partition` is `LOG_ID.NUMBER`. */
   logNameOf(partition: unknown): string | undefined
 }
@@ -96,29 +98,39 @@ export function onNamed(permission: Permission, field: string): Rule {
 export const seesNamespace: Rule = ({ namespace = defaultNamespace }, permit) => permit.requireIn('see', namespace, '')
 
 /** These options cannot change a queue or group that exists. The core only compares them. */
-const comparedOptions = new Set(['codec', 'engine', 'fifo', 'quorum', 'type', 'leaseMs', 'from', 'where'])
+const comparedOptions = new Set(['codec', 'fifo', 'type', 'from', 'where'])
 
 function hasSettings(options: unknown): boolean {
   return Object.keys(fieldsOf(options)).some((name) => !comparedOptions.has(name))
 }
 
-/** Every request for a queue creates the queue if necessary, and applies the settings in `options`. */
+/** A request may create the queue, and applies the settings in `options`. Repeating a setting needs no permission. */
 export function onQueue(permission: Permission, field = 'queue'): Rule {
-  const opens: Rule = (input, permit) => {
-    if (hasSettings(input.options)) permit.require('configure', input[field])
-    permit.requireQueue(input[field])
-  }
-  return all(on(permission, field), opens, choosesDeadLetters(field))
+  const choosesOwn = choosesDeadLetters(field)
+  return all(on(permission, field), (input, permit) => {
+    const { codec: _, ...options } = fieldsOf(input.options)
+    const isChange = !isEmpty(options) && permit.wouldChange(input[field], options)
+    if (isChange && (permission === 'see' || hasSettings(options))) permit.require('configure', input[field])
+    if (isChange || permission !== 'see') permit.requireQueue(input[field])
+    if (isChange) choosesOwn(input, permit)
+  })
 }
 
 /** Dead letters carry messages from the queue or topic in `field` to another place. */
-function choosesDeadLetters(field: string): Rule {
+export function choosesDeadLetters(field: string, within = 'options'): Rule {
   return (input, permit) => {
-    const { deadLetter } = fieldsOf(input.options)
-    if (deadLetter === undefined || deadLetter === null) return
+    const { deadLetter, deadLetterExchange: given, deadLetterRoute: route } = fieldsOf(input[within])
+    if (deadLetter !== undefined && deadLetter !== null) {
+      permit.require('read', input[field])
+      permit.require('write', deadLetter)
+      permit.requireDeadLetters(deadLetter, input[field])
+    }
+    // A new routing key alone can change where dead letters end up.
+    if (given === null || (given === undefined && route === undefined)) return
+    const exchange = given ?? permit.deadLetterExchangeOf(input[field])
+    if (exchange === undefined) return
     permit.require('read', input[field])
-    permit.require('write', deadLetter)
-    permit.requireDeadLetters(deadLetter, input[field])
+    permit.requireForwarding(exchange, route)
   }
 }
 

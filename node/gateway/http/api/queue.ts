@@ -17,7 +17,7 @@ import type { Failure } from '../failures.ts'
 import type { QueueRecordJson } from '../record-json.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions, given } from './definition.ts'
-import { all, fieldsOf, isEmpty, on, onQueue, type Rule, sendsTo } from './need.ts'
+import { all, choosesDeadLetters, isEmpty, on, onQueue, type Rule, sendsTo } from './need.ts'
 
 const options = given<Omit<QueueOptions, 'codec'>>()
 const queueRef = z.strictObject({ queue: z.string(), options })
@@ -73,16 +73,6 @@ export interface BrowsedJson {
   next?: number
 }
 
-/** Dead letters carry a queue's messages to an exchange, and a new routing key alone can change where they end up. */
-const routesDeadLetters: Rule = ({ queue, change }, permit) => {
-  const { deadLetterExchange: given, deadLetterRoute: route } = fieldsOf(change)
-  if (given === null || (given === undefined && route === undefined)) return
-  const exchange = given ?? permit.deadLetterExchangeOf(queue)
-  if (exchange === undefined) return
-  permit.require('read', queue)
-  permit.requireForwarding(exchange, route)
-}
-
 /** A push reads the queue, and with its secret a user could forge the queue's messages. */
 export const setsPush: Rule = all(on('read', 'queue'), on('write', 'queue'), on('configure', 'queue'))
 
@@ -120,8 +110,7 @@ export const queueApi = {
   },
   'POST /v1/queue/browse': {
     summary: 'Returns messages of a queue without consuming them.',
-    // The command line opens a queue by browsing no messages.
-    needs: (input, permit) => onQueue(input.max === 0 ? 'see' : 'read')(input, permit),
+    needs: onQueue('read'),
     isRoutine: true,
     delivers: true,
     body: browseBody,
@@ -147,17 +136,16 @@ export const queueApi = {
   },
   'POST /v1/queue/configure': {
     summary: 'Changes the rules that are named in `change`, and returns all rules of the queue.',
-    needs: all(routesDeadLetters, (input, permit) =>
+    needs: all(choosesDeadLetters('queue', 'change'), (input, permit) =>
       onQueue(isEmpty(input.change) ? 'see' : 'configure')(input, permit),
     ),
     body: queueRef.extend({ change: given<QueueRulesChange>().default({}) }),
     answers: answer<QueueRules>('QueueRules'),
   },
-  'POST /v1/queue/migrate': {
-    summary: 'Starts to move a classic queue to a log. Repeat the request until `isDone` is true.',
-    needs: onQueue('configure'),
-    body: queueRef,
-    answers: answer<{ moved: number; isDone: boolean }>('{ moved, isDone }'),
+  'POST /v1/queue/delete': {
+    summary: 'Deletes a queue on all peers. A topic of the same name stays if it has subscriptions or groups.',
+    needs: on('configure', 'queue'),
+    body: queueRef.pick({ queue: true }),
   },
   'POST /v1/queue/push': {
     summary: 'Makes the cluster deliver a queue to `url`. Needs all three permissions, because it returns the secret.',
@@ -185,12 +173,12 @@ export const queueApi = {
     body: queueRef,
     answers: answer<{ hasRoom: boolean }>('{ hasRoom }'),
   },
-  'POST /v1/queue/mark': {
-    summary: 'Marks a topic as a queue without opening it. Call this after sending to a queue through `/v1/publish`.',
+  'POST /v1/queue/open': {
+    summary: 'Creates a queue unless it exists. Call this before sending to a queue through `/v1/publish`.',
     needs: onQueue('write'),
     isRoutine: true,
-    body: queueRef.pick({ queue: true }),
-    answers: answer<object>('{}'),
+    body: queueRef,
+    answers: answer<{ fifo: boolean }>('{ fifo }'),
   },
   'POST /v1/queue/stats': {
     summary: 'Counts the ready, in-flight and delayed messages and the dead letters of a queue.',

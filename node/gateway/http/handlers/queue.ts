@@ -28,7 +28,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       const hangUp = hangUpSignal(reply)
       connection.wait(1)
       const asked = { max, waitMs, runs, where, signal: hangUp }
-      const received = queueOf(body).receive(asked, connection.holder)
+      const received = queueOf(body).receive(asked, { holder: connection.holder })
       const records = await received.finally(() => connection.wait(-1))
       requireStill(recheck, records)
       const returnAll = () => {
@@ -79,7 +79,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }, () => !hasLeft(request.raw)),
     }),
     'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
-    'POST /v1/queue/migrate': ({ body }) => queueOf(body).stepMigration(),
+    'POST /v1/queue/delete': ({ body }) => broker.queue(body.queue, {}).delete(),
     'POST /v1/queue/push': ({ body, request }) => queueOf(body).push(body.url, body.push, request.apiCaller.pushOwner),
     'GET /v1/queue/push': async ({ query, request }) => {
       const push = await broker.pushes.status(parseTopic(query.queue))
@@ -89,11 +89,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     },
     'POST /v1/queue/unpush': async ({ body }) => ({ stopped: await broker.pushes.stop(parseTopic(body.queue)) }),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
-    'POST /v1/queue/mark': async ({ body }) => {
-      broker.requireDurable(parseTopic(body.queue))
-      broker.onSent(parseTopic(body.queue))
-      return {}
-    },
+    'POST /v1/queue/open': async ({ body }) => ({ fifo: (await queueOf(body).open()).settings.type === 'key-shared' }),
     'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
       broker.queue(queue, options).send(valueBytes(value, encoding), how),
@@ -145,9 +141,8 @@ async function move(
 ): Promise<number> {
   if (to === queue) throw badRequest('a queue cannot be moved to itself')
   const from = broker.queue(queue, options)
-  const settings = (await broker.queues((name) => name === to))[0]?.settings
-  const isFifo = settings?.type === 'key-shared'
-  const target = broker.queue(to, { fifo: isFifo, quorum: settings?.quorum ?? false })
+  const target = broker.queue(to, {})
+  const isFifo = (await target.open()).settings.type === 'key-shared'
   const resend = async (record: BrokerRecord) => {
     // A FIFO queue requires a message group for every message.
     const groupId = isFifo ? (record.key ?? record.id) : undefined

@@ -1,105 +1,149 @@
 /** The public `Group` object for a topic pattern, such as `orders.*`. The group consumes every matching topic. */
 
+import { isError } from '../../../base/errors.ts'
+import type { TopicName } from '../../../base/types/common.ts'
 import type {
   ConsumeOptions,
   Group,
   GroupEvent,
-  GroupMember,
   GroupPosition,
   GroupRecord,
+  GroupSettings,
   GroupStatus,
-  Message,
-  TopicName,
-} from '../../../base/types.ts'
-import type { Codec } from '../../topic/codec.ts'
+} from '../../../base/types/group.ts'
+import type { Message } from '../../../base/types/topic.ts'
+import { QueueEvents } from '../../lending/client/events.ts'
+import { browseMax } from '../../queue/queue.ts'
+import { noRules, settingsOf } from '../../queue/rules.ts'
+import { changedRules } from '../../queue/rules-change.ts'
+import type { RedriveOptions } from '../../queue/settings.ts'
+import { checkMax } from '../../queue/settings.ts'
+import type { GroupParts } from '../group.ts'
+import { PublicGroup } from '../group.ts'
+import type { Groups } from '../groups.ts'
 import { checkPosition } from '../settings.ts'
+import { PatternConsumer } from './consumer.ts'
 import type { PatternMember } from './member.ts'
-
-/** The default number of dead letters to list, the same as for a group on a single topic. */
-const deadLettersMax = 100
 
 export class PatternGroup<T> implements Group<T> {
   readonly topic: TopicName
   readonly name: string
+  readonly #groups: Groups
   readonly #member: PatternMember
-  readonly #codec: Codec
+  readonly #parts: GroupParts
 
-  constructor(member: PatternMember, codec: Codec) {
-    this.topic = member.topic
-    this.name = member.name
+  constructor(groups: Groups, member: PatternMember, parts: GroupParts) {
+    this.topic = parts.topic
+    this.name = parts.name
+    this.#groups = groups
     this.#member = member
-    this.#codec = codec
+    this.#parts = parts
   }
 
   consume(options: ConsumeOptions = {}): AsyncIterable<GroupRecord<T>> {
-    return this.#member.consume<T>(this.#codec, options)
+    const member = this.#member
+    const { queues, clock } = this.#groups.options
+    const seat = { id: queues.logs.nextSeat() }
+    let stopWatching: (() => void) | undefined
+    const onEnd = (): void => {
+      stopWatching?.()
+      member.consumers.delete(consumer)
+    }
+    const consumer: PatternConsumer<T> = new PatternConsumer<T>(
+      { codec: this.#parts.codec, seat, clock, onEnd },
+      options,
+    )
+    consumer.endOn(options.signal)
+    if (consumer.isOver) return consumer
+    member.consumers.add(consumer)
+    stopWatching = member.watch((topic) => consumer.join(() => this.#groupOn(topic).open()))
+    member.topics().catch((error) => consumer.fail(error))
+    return consumer
   }
 
-  /**
-   * Combines the status of the groups on all matching topics. `slots` has all slots of the first topic, then all slots
-   * of the second, and so on.
-   */
+  /** Adds up the groups on all matching topics. */
   async status(): Promise<GroupStatus> {
-    const members = await this.#member.open()
-    const all = await Promise.all(members.map((member) => member.status()))
+    const all = await this.#each((group) => group.status())
+    const sum = (name: 'lag' | 'inFlight' | 'delayed' | 'redelivered' | 'skipped'): number =>
+      all.reduce((total, status) => total + status[name], 0)
+    const members = Map.groupBy(
+      all.flatMap((status) => status.members),
+      ({ peer }) => peer,
+    )
     return {
       topic: this.topic,
       name: this.name,
-      settings: this.#member.settings,
-      members: sumUp(all.flatMap((status) => status.members)),
-      slots: all.flatMap(({ slots }) => slots),
-      lag: all.reduce((sum, { lag }) => sum + lag, 0),
-      deliveredTwice: all.flatMap(({ deliveredTwice }) => deliveredTwice),
+      settings: this.#settings(all[0]?.settings),
+      members: Array.from(members, ([peer, same]) => ({
+        peer,
+        inFlight: same.reduce((total, { inFlight }) => total + inFlight, 0),
+        silentMs: Math.min(...same.map(({ silentMs }) => silentMs)),
+      })),
+      lag: sum('lag'),
+      inFlight: sum('inFlight'),
+      delayed: sum('delayed'),
+      redelivered: sum('redelivered'),
+      skipped: sum('skipped'),
     }
   }
 
   async seek(to: GroupPosition): Promise<void> {
     const position = checkPosition(to)
-    const members = await this.#member.open()
-    await Promise.all(members.map((member) => member.seek(position)))
+    await this.#each((group) => group.seek(position))
   }
 
   events(): AsyncIterable<GroupEvent> {
-    return this.#member.listen()
+    const events = new QueueEvents()
+    const follow = (topic: TopicName): void => {
+      const following = events.follow(this.#groupOn(topic).open(), { topic })
+      following.catch((error) => (isError(error, 'TopicDeleted') ? undefined : events.end()))
+    }
+    events.onEnded = this.#member.watch(follow)
+    this.#member.topics().catch(() => events.end())
+    return events
   }
 
   /** Returns the dead letters of all matching topics, oldest first. */
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
-    const all = await this.#member.deadLetters()
-    const found = await Promise.all(all.map((dead) => dead.browse(this.#codec, options)))
-    const letters = found.flat() as Message<T>[]
-    return letters.sort((a, b) => a.time - b.time).slice(0, options.max ?? deadLettersMax)
+    const max = checkMax('browse', options, browseMax)
+    const found = await this.#each((group) => group.deadLetters({ max }))
+    return found
+      .flat()
+      .sort((a, b) => a.time - b.time)
+      .slice(0, max)
   }
 
-  async redrive({
-    max = Number.POSITIVE_INFINITY,
-    ids,
-  }: {
-    max?: number
-    ids?: readonly string[] | undefined
-  } = {}): Promise<number> {
+  async redrive(options: RedriveOptions = {}): Promise<number> {
+    const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     let moved = 0
-    for (const dead of await this.#member.deadLetters())
-      if (moved < max)
-        moved += await dead.redrive(max === Number.POSITIVE_INFINITY ? { ids } : { max: max - moved, ids })
+    for (const topic of await this.#member.topics())
+      if (moved < max) moved += await this.#groupOn(topic).redrive({ max: max - moved, ids: options.ids })
     return moved
   }
 
-  delete(): Promise<void> {
-    return this.#member.delete()
+  async delete(): Promise<void> {
+    await this.#each((group) => group.delete())
   }
 
-  drain(): Promise<void> {
-    return this.#member.drain()
+  async drain(): Promise<void> {
+    this.#member.end()
+    await this.#each((group) => group.drain())
   }
-}
 
-/** Merges the entries that one peer has for different topics into a single entry, and adds up their slots. */
-function sumUp(members: readonly GroupMember[]): GroupMember[] {
-  const all = new Map<string, GroupMember>()
-  for (const { peer, slots, silentMs } of members) {
-    const known = all.get(peer) ?? { peer, slots: 0, silentMs }
-    all.set(peer, { peer, slots: known.slots + slots, silentMs: Math.min(known.silentMs, silentMs) })
+  #groupOn(topic: TopicName): PublicGroup<T> {
+    const checked = { ...this.#parts.checked, from: this.#member.fromOf(topic) }
+    return new PublicGroup<T>(this.#groups, { ...this.#parts, topic, checked })
   }
-  return [...all.values()]
+
+  async #each<R>(act: (group: PublicGroup<T>) => Promise<R>): Promise<R[]> {
+    return Promise.all((await this.#member.topics()).map((topic) => act(this.#groupOn(topic))))
+  }
+
+  /** Each topic has its own dead-letter topic, unless the options name one. */
+  #settings(found: GroupSettings | undefined): GroupSettings {
+    const { type = 'shared', where, asked } = this.#parts.checked
+    const group = { topic: this.topic, name: this.name, type, where }
+    const given = settingsOf({ name: this.topic, group }, () => changedRules(noRules, asked))
+    return { ...given, ...found, deadLetter: asked.deadLetter ?? `${this.topic}.dead` }
+  }
 }

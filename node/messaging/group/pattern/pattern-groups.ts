@@ -3,48 +3,38 @@
  * topic, including topics that are created later. The start position is stored once for all of these topics.
  */
 
-import type { Group, GroupOptions, TopicName } from '../../../base/types.ts'
+import type { TopicName } from '../../../base/types/common.ts'
+import type { Group, GroupOptions } from '../../../base/types/group.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { patternIn, type TopicPattern } from '../../topic/pattern.ts'
 import type { Groups } from '../groups.ts'
-import type { MemberParts } from '../member.ts'
-import { checkGroupOptions, conflictOf } from '../settings.ts'
+import { checkGroupOptions } from '../settings.ts'
 import { PatternGroup } from './group.ts'
 import { PatternMember } from './member.ts'
 
-export interface PatternGroupsParts extends Pick<MemberParts, 'topics' | 'placement' | 'clock' | 'deadLettersOf'> {
-  groups: Pick<Groups, 'member' | 'delete'>
-}
-
 export class PatternGroups {
-  readonly #parts: PatternGroupsParts
+  readonly #groups: Groups
   readonly #members = new Map<string, PatternMember>()
 
-  constructor(parts: PatternGroupsParts) {
-    this.#parts = parts
+  constructor(groups: Groups) {
+    this.#groups = groups
   }
 
-  /**
-   * Returns the group `name` on the wildcard pattern `topic`. Throws `InvalidOption`, `InvalidTopic` or
-   * `GroupConflict`.
-   */
+  /** Returns the group `name` on the wildcard pattern `topic`. Throws `InvalidOption` or `InvalidTopic`. */
   group(topic: TopicName, name: string, options: GroupOptions, codec: Codec): Group<unknown> {
     const pattern = patternIn(topic) as TopicPattern
     const checked = checkGroupOptions(topic, name, options)
-    const key = `${topic}/${name}`
-    const known = this.#members.get(key)
-    const conflict = known && conflictOf({ topic, group: name }, checked.settings, known.settings)
-    if (conflict !== undefined) throw conflict
-    const onFailed = () => this.#members.delete(key)
-    const member = known ?? new PatternMember(this.#parts, { pattern, name, options, checked, onFailed })
-    this.#members.set(key, member)
-    return new PatternGroup(member, codec)
+    const create = (): PatternMember => new PatternMember(this.#groups, { pattern, name, options })
+    const member = getOrAdd(this.#members, `${topic}/${name}`, create)
+    return new PatternGroup(this.#groups, member, { topic, name, checked, codec })
   }
 
-  /**
-   * Ends the consumers of all groups on patterns. Each such group consists of one ordinary group for each matching
-   * topic. This method does not drain those ordinary groups, because the peer drains them separately.
-   */
+  onDeleted(topic: TopicName): void {
+    for (const member of this.#members.values()) member.onDeleted(topic)
+  }
+
+  /** Ends the consumers of all groups on patterns. The peer drains the groups on their topics separately. */
   end(): void {
     for (const member of this.#members.values()) member.end()
   }

@@ -1,124 +1,116 @@
-/**
- * A consumer of a wildcard pattern has one `TopicConsumer` for each matching topic. The `TopicConsumer` joins that
- * topic's group, and passes the records on to the pattern's consumer.
- */
-import { isError } from '../../../base/errors.ts'
-import type { Delivery, LoadedRecord } from '../delivery/delivery.ts'
-import type { Dispatcher } from '../delivery/dispatcher.ts'
-import type { LocalConsumer } from '../delivery/local-consumers.ts'
-import type { Member } from '../member.ts'
-import type { SharedRoom } from './shared-room.ts'
+/** The part of a pattern's consumer that asks the leader of one topic's group. */
 
-export interface TopicConsumerOwner {
-  readonly room: SharedRoom<TopicConsumer>
-  /** A counter that increases each time the application requests a record. */
-  readonly asked: number
-  onPushed(from: TopicConsumer, loaded: LoadedRecord, now: number): void
-  /** Sets `delivery.heldBy`, which says whether the record is in the consumer's buffer or with the application. */
-  pass(delivery: Delivery, to: Delivery['heldBy']): void
-  onBeat(now: number): void
-  onStalled(topic: TopicConsumer): void
-  /** Called when the consumer may have free capacity for a topic that is waiting for its turn. */
-  onTurnDue(): void
-  leave(topic: TopicConsumer): void
-  fail(error: unknown): void
-  end(): void
+import { limits } from '../../../base/limits.ts'
+import { expecting } from '../../../base/tasks.ts'
+import type { TakeRequest } from '../../lending/calls.ts'
+import type { LocalConsumer } from '../../lending/client/consumer.ts'
+import type { Seat } from '../../lending/client/delivery.ts'
+import { Prefetched } from '../../lending/client/prefetched.ts'
+import type { LogQueue } from '../../lending/client/queue.ts'
+import { Take } from '../../lending/client/take.ts'
+
+export interface TopicConsumerParts {
+  readonly seat: Seat
+  open(): Promise<LogQueue>
+  /** Called when the leader has a record. Answer with `takeTurn`. */
+  onReady(): void
+  /** Called when records that the application has not received in time have gone back. */
+  onStale(): void
+  onEnd(error: unknown): void
 }
 
 export class TopicConsumer implements LocalConsumer {
-  readonly #owner: TopicConsumerOwner
-  readonly #member: Member
-  readonly #waiting = new Set<LoadedRecord>()
-  dispatcher: Dispatcher | undefined
-  #hasLeft = false
-  /**
-   * This field is used to detect a stalled consumer. `asked` is the number of records that the application has
-   * requested so far. `since` is the time at which we first saw that number. Undefined while no records are buffered.
-   */
-  #unasked: { since: number; asked: number } | undefined
+  left: Promise<void> | undefined
+  readonly prefetched: Prefetched
+  readonly #parts: TopicConsumerParts
+  #queue: LogQueue | undefined
+  #take: Take | undefined
+  #takes = 0
+  #isOver = false
+  /** A crash costs each requested record an attempt, so this grows only with what the topic has. */
+  #size = 1
 
-  constructor(owner: TopicConsumerOwner, member: Member) {
-    this.#owner = owner
-    this.#member = member
+  constructor(parts: TopicConsumerParts) {
+    this.#parts = parts
+    this.prefetched = new Prefetched(() => {
+      this.#size = 1
+      queueMicrotask(parts.onStale)
+    })
+    this.#open()
   }
 
-  async join(): Promise<void> {
-    this.dispatcher = await this.#member.join(this)
-    if (this.dispatcher === undefined && !this.#hasLeft) this.#owner.end()
+  /** Fetches up to `room` records, and calls `onEnded` when they are in `prefetched`. */
+  takeTurn(room: number, onEnded: () => void): void {
+    const queue = this.#queue
+    const fetch = async (): Promise<void> => {
+      if (queue === undefined || this.prefetched.size > 0) return
+      const take = this.#ask(queue, { max: Math.min(room, this.#size), waitMs: 0 })
+      const lent = (await take.result.catch(expecting('NoMajority'))) ?? []
+      this.#size = Math.min(limits.groupConcurrencyMax, Math.max(this.#size, 4 * lent.length))
+      this.prefetched.fill(queue, lent, take.freshUntil)
+      if (this.#isOver) this.prefetched.giveBack()
+    }
+    const next = (): Promise<void> | undefined => {
+      this.prefetched.watch()
+      return queue && this.#peek(queue)
+    }
+    fetch()
+      .finally(onEnded)
+      .then(next)
+      .catch((error) => this.#onFailed(queue, error))
   }
 
-  get concurrency(): number {
-    return (this.dispatcher?.assignedCount(this) ?? 0) + this.#owner.room.roomFor(this)
+  giveBack(): void {
+    this.#take?.cancel()
+    this.prefetched.giveBack()
   }
 
-  onTaken(count: number): void {
-    this.#owner.room.onTaken(this, count)
-  }
-
-  onReady(): void {
-    if (this.#owner.room.onReady(this)) this.#owner.onTurnDue()
-  }
-
-  push(loaded: LoadedRecord, now: number): void {
-    this.#waiting.add(loaded)
-    this.#owner.onPushed(this, loaded, now)
-  }
-
-  /**
-   * Removes the record from the buffer, so that the application can receive it. Returns false if the dispatcher has
-   * taken the record back in the meantime. The record must then not be delivered.
-   */
-  take(loaded: LoadedRecord): boolean {
-    return this.#waiting.delete(loaded) && loaded.delivery.heldBy === 'consumer'
-  }
-
-  onRevoked(delivery: Delivery): void {
-    this.#owner.pass(delivery, undefined)
-    if (this.#owner.room.onReleased(this)) this.#owner.onTurnDue()
-  }
-
-  onBeat(now: number): void {
-    const { asked } = this.#owner
-    for (const loaded of this.#waiting) if (loaded.delivery.heldBy !== 'consumer') this.#waiting.delete(loaded)
-    if (this.#waiting.size === 0) this.#unasked = undefined
-    else if (this.#unasked?.asked !== asked) this.#unasked = { since: now, asked }
-    this.#owner.onBeat(now)
-  }
-
-  isStalled(since: number): boolean {
-    return this.#unasked !== undefined && this.#unasked.asked === this.#owner.asked && this.#unasked.since <= since
-  }
-
-  takeBack(): LoadedRecord[] {
-    const unused = [...this.#waiting].filter(({ delivery }) => delivery.heldBy === 'consumer')
-    for (const { delivery } of unused) this.#owner.pass(delivery, undefined)
-    this.#waiting.clear()
-    this.#unasked = undefined
-    this.#owner.onStalled(this)
-    return unused
-  }
-
-  wake(): void {
-    this.#member.wake(this)
-  }
-
-  leave(): void {
-    this.#hasLeft = true
-    this.dispatcher?.leave(this, this.takeBack())
-    this.#owner.room.leave(this)
-    this.#member.leave(this)
-  }
-
-  /**
-   * Handles a failure of this topic's group. If the topic was deleted, the consumer continues with the other topics.
-   * Any other error ends the consumer.
-   */
-  fail(error: unknown): void {
-    if (isError(error, 'TopicDeleted')) this.#owner.leave(this)
-    else this.#owner.fail(error)
+  onClosed(error: unknown): void {
+    if (error === undefined) this.#open()
+    else this.fail(error)
   }
 
   end(): void {
-    this.#owner.end()
+    this.fail(undefined)
+  }
+
+  fail(error: unknown): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.giveBack()
+    this.left = this.#queue?.leave(this, this.#parts.seat, this.#take)
+    this.#parts.onEnd(error)
+  }
+
+  #open(): void {
+    this.#queue = undefined
+    const join = async (queue: LogQueue): Promise<void> => {
+      if (this.#isOver) return
+      this.#queue = queue
+      queue.join(this)
+      await this.#peek(queue).catch((error) => this.#onFailed(queue, error))
+    }
+    this.#parts
+      .open()
+      .then(join)
+      .catch((error) => this.fail(error))
+  }
+
+  async #peek(queue: LogQueue): Promise<void> {
+    while (!this.#isOver && this.#queue === queue) {
+      const take = this.#ask(queue, { max: 0, waitMs: limits.queuePollMs, peeks: true })
+      await take.result
+      if (take.isReady && !this.#isOver) return this.#parts.onReady()
+    }
+  }
+
+  #ask(queue: LogQueue, wanted: Pick<TakeRequest, 'max' | 'waitMs' | 'peeks'>): Take {
+    const asker = { ...queue.askerOf(this.#parts.seat, 0), number: ++this.#takes }
+    this.#take = new Take(queue, { ...asker, ...wanted }, queue.settler.returned())
+    return this.#take
+  }
+
+  #onFailed(queue: LogQueue | undefined, error: unknown): void {
+    if (queue === this.#queue) this.fail(error)
   }
 }

@@ -23,7 +23,7 @@ export interface LogEntry extends Readonly<LogSettings> {
   readonly created: number
   /** Set if a deleted log had the same name. */
   readonly isRecreated?: true | undefined
-  /** Set if the log stores a queue. See `queue/catalog.ts`. */
+  /** Set if the log stores a queue or a group. See `lending/catalog.ts`. */
   readonly queue?: z.infer<typeof stored>['queue']
   /** For partitions that were added later: the replica that writes the first feed of the partitions from `from` on. */
   readonly founders?: readonly { readonly from: number; readonly creator: ReplicaId }[]
@@ -44,6 +44,15 @@ const stored = z.object({
       since: z.number(),
       isFifo: z.boolean(),
       wasClassic: z.boolean(),
+      hadTopic: z.literal(true).optional(),
+      group: z
+        .object({
+          topic: z.custom<TopicName>((name) => isTopicName(name as string)),
+          name: z.string(),
+          type: z.enum(['shared', 'key-shared', 'exclusive', 'failover']),
+          where: z.string().optional(),
+        })
+        .optional(),
     })
     .optional(),
 })

@@ -2,6 +2,7 @@
  * Stores where partitions should be, in the registry entry `log-placement/PARTITION`. A placement is only a wish: the
  * leader follows it while its peers are fit to vote. See docs/internals/claims.md, "Rebalancing".
  */
+
 import { z } from 'zod'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'

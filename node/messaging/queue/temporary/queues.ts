@@ -2,6 +2,7 @@
  * Manages the temporary queues of this peer, and gives access to the temporary queues of other peers. See
  * docs/internals/queues.md.
  */
+
 import { GrapevineError, isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { TypedBindOptions } from '../../../base/message/properties.ts'
@@ -11,7 +12,9 @@ import type { DeadReason, PeerId, PublishOptions } from '../../../base/types.ts'
 import { invalidOption } from '../../../base/validate.ts'
 import { shown } from '../../../base/wire/given.ts'
 import type { Entry } from '../../../cluster/registry/entry.ts'
+import type { Registry, RegistrySync } from '../../../cluster/registry/registry.ts'
 import type { OnLimit } from '../../topic/stall-alerts.ts'
+import type { NameRace } from '../name-race.ts'
 import type { RuleKeepingOptions } from '../rule-keeping.ts'
 import { noRules, type Rules } from '../rules.ts'
 import { Announcements } from './announcements.ts'
@@ -38,7 +41,10 @@ export interface TemporaryBindings {
 
 export interface TemporaryQueuesOptions
   extends Omit<QueueTransportOptions, 'onMessage'>,
-    Pick<RuleKeepingOptions, 'tell' | 'random' | 'registry' | 'race' | 'policies'> {
+    Pick<RegistrySync, 'tell'>,
+    Pick<RuleKeepingOptions, 'random' | 'policies'> {
+  registry: Registry
+  race: NameRace
   bindings: TemporaryBindings
   onLimit: OnLimit
   onDead(queue: string, rules: Rules, message: TemporaryMessage, reason: DeadReason): void

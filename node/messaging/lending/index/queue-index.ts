@@ -1,0 +1,254 @@
+/**
+ * An index of all unfinished messages of a queue, by offset. It holds no bodies, and takes 15 to 30 bytes for a message
+ * without a group. Priority, delay, expiry and counts therefore hold for the whole backlog. This file does no IO.
+ */
+import { getOrAdd } from '../../../base/wire/maps.ts'
+import { type Lane, Page, pageSpan, type Standing, standings } from './page.ts'
+import { ReadySet } from './ready-set.ts'
+
+export interface Indexed {
+  readonly bytes: number
+  readonly priority: number
+  readonly expires?: number | undefined
+  readonly tenant?: string | undefined
+  /** The FIFO group or sticky group. Only the first message of a group is offered, and only while none is lent. */
+  readonly lane?: string | undefined
+}
+
+/** The deliverable messages that match a selector. */
+export interface Selection {
+  readonly ready: ReadySet
+  has(offset: number): boolean
+}
+
+export class QueueIndex<Note> {
+  readonly counts: Record<Standing, number> = { ready: 0, delayed: 0, lent: 0, dying: 0 }
+  readonly bytes: Record<Standing, number> = { ready: 0, delayed: 0, lent: 0, dying: 0 }
+  readonly selections = new Set<Selection>()
+  readonly all = this.select(() => true)
+  /** If true, a group's first message is offered again even while later messages of the group are lent, as in SQS. */
+  reoffersFirst = false
+  /** No message is due before this time. */
+  wakeAt = Number.POSITIVE_INFINITY
+  size = 0
+  /** In ascending order, because offsets are added in ascending order. */
+  readonly #pages = new Map<number, Page<Note>>()
+  readonly #lanes = new Map<string, Lane>()
+  /** The messages that were sent to the back have fractional places, which lie just before the next offset. */
+  readonly #places = new Map<number, number>()
+  readonly #placed = new Map<number, number>()
+  #lastPlace = -1
+
+  get lanes(): number {
+    return this.#lanes.size
+  }
+
+  hasLane(key: string): boolean {
+    return this.#lanes.has(key)
+  }
+
+  add(offset: number, { bytes, priority, expires, tenant, lane }: Indexed, standing: Standing, until = 0): void {
+    const at = offset % pageSpan
+    const page = getOrAdd(this.#pages, offset - at, (first) => new Page<Note>(first))
+    page.bytes[at] = bytes
+    page.priorities[at] = priority
+    if (expires !== undefined) page.expires ??= new Float64Array(pageSpan)
+    if (page.expires !== undefined) page.expires[at] = expires === undefined ? 0 : Math.max(1, expires)
+    if (tenant !== undefined) page.tenants ??= new Array(pageSpan)
+    if (page.tenants !== undefined) page.tenants[at] = tenant
+    if (lane !== undefined && standing !== 'dying') {
+      const known = this.#lanes.get(lane)
+      known?.offsets.push(offset)
+      page.lanes ??= new Array(pageSpan)
+      page.lanes[at] = known ?? getOrAdd(this.#lanes, lane, (key) => ({ key, offsets: [offset], at: 0, lent: 0 }))
+    }
+    page.size++
+    this.size++
+    this.#lastPlace = Math.max(this.#lastPlace, offset)
+    this.move(offset, standing, until)
+  }
+
+  /** No message expires until `setExpiry` gives it a new time. */
+  clearExpiries(): void {
+    for (const page of this.#pages.values()) page.expires = undefined
+  }
+
+  setExpiry(offset: number, expires: number): void {
+    const page = this.#pageOf(offset)
+    const at = offset % pageSpan
+    if (page === undefined) return
+    page.expires ??= new Float64Array(pageSpan)
+    page.expires[at] = Math.max(1, expires)
+    page.wakeAt = Math.min(page.wakeAt, page.dueAt(at))
+    this.wakeAt = Math.min(this.wakeAt, page.wakeAt)
+  }
+
+  /** Changes the standing of a message that is in the index. Undefined removes the message. */
+  move(offset: number, standing: Standing | undefined, until = 0): void {
+    const page = this.#pageOf(offset) as Page<Note>
+    const at = offset % pageSpan
+    const lane = page.lanes?.[at]
+    const wasNew = page.standings[at] === 0
+    this.#count(page, at, -1)
+    page.standings[at] = standings.indexOf(standing)
+    this.#count(page, at, 1)
+    if (until > 0) page.until ??= new Float64Array(pageSpan)
+    if (page.until !== undefined) page.until[at] = until
+    page.wakeAt = Math.min(page.wakeAt, page.dueAt(at))
+    this.wakeAt = Math.min(this.wakeAt, page.wakeAt)
+    if (standing !== 'ready' && standing !== 'delayed') this.#unplace(offset)
+    if (page.lanes !== undefined && (standing === undefined || standing === 'dying')) page.lanes[at] = undefined
+    if (standing === undefined) this.#forget(page, at)
+    const next = lane === undefined || wasNew ? offset : this.#advance(lane)
+    if (next !== undefined) this.reoffer(next)
+  }
+
+  /** Puts a message into the selections that match it, if the message may be delivered now. */
+  reoffer(offset: number): void {
+    if (this.isOffered(offset)) for (const each of this.selections) this.offer(each, offset)
+  }
+
+  /** Gives a lent message a place behind all present messages. Call this before the message becomes ready. */
+  sendToBack(offset: number): void {
+    this.#unplace(offset)
+    do this.#lastPlace += Math.max(2 ** -20, this.#lastPlace * 2 ** -50)
+    while (Number.isInteger(this.#lastPlace))
+    this.#places.set(offset, this.#lastPlace)
+    this.#placed.set(this.#lastPlace, offset)
+  }
+
+  standingOf(offset: number): Standing | undefined {
+    return this.#pageOf(offset)?.standingAt(offset % pageSpan)
+  }
+
+  bytesOf(offset: number): number {
+    return this.#pageOf(offset)?.bytes[offset % pageSpan] ?? 0
+  }
+
+  laneOf(offset: number): Lane | undefined {
+    return this.#pageOf(offset)?.lanes?.[offset % pageSpan]
+  }
+
+  noteOf(offset: number): Note | undefined {
+    return this.#pageOf(offset)?.notes?.[offset % pageSpan]
+  }
+
+  setNote(offset: number, note: Note | undefined): void {
+    const page = this.#pageOf(offset) as Page<Note>
+    page.notes ??= new Array(pageSpan)
+    page.notes[offset % pageSpan] = note
+  }
+
+  *notes(): Generator<Note> {
+    for (const page of this.#pages.values()) for (const note of page.notes ?? []) if (note !== undefined) yield note
+  }
+
+  /** Returns the notes of the page that begins at `first`. */
+  notesFrom(first: number): readonly (Note | undefined)[] {
+    return this.#pages.get(first)?.notes ?? []
+  }
+
+  /** Yields the offsets of a group's messages, in order. */
+  *offsetsOf(lane: Lane): Generator<number> {
+    const { offsets } = lane
+    for (let at = lane.at; at < offsets.length; at++)
+      if (this.laneOf(offsets[at] as number) === lane) yield offsets[at] as number
+  }
+
+  /** Yields offsets in ascending order. The index may change meanwhile. */
+  *offsets(from = 0, only?: 'ready'): Generator<number> {
+    for (const page of this.#pages.values())
+      for (let at = Math.max(0, from - page.first); at < pageSpan && (only ? page.ready : page.size) > 0; at++)
+        if (only ? page.standingAt(at) === only : page.standings[at] !== 0) yield page.first + at
+  }
+
+  /** Ends the delays that are over. `onDue` must move each message that has timed out or expired. */
+  advance(now: number, onDue: (offset: number, why: 'timed-out' | 'expired') => void): void {
+    if (now < this.wakeAt) return
+    let wakeAt = Number.POSITIVE_INFINITY
+    for (const page of this.#pages.values()) {
+      if (page.wakeAt <= now) this.#advancePage(page, now, onDue)
+      wakeAt = Math.min(wakeAt, page.wakeAt)
+    }
+    this.wakeAt = wakeAt
+  }
+
+  /** Starts a selection. Call `offer` for each offset for which `has` becomes true. */
+  select(has: Selection['has']): Selection {
+    const ready = new ReadySet((place) => {
+      const offset = Number.isInteger(place) ? (this.#places.has(place) ? undefined : place) : this.#placed.get(place)
+      return offset !== undefined && this.isOffered(offset) ? offset : undefined
+    })
+    const selection = { ready, has }
+    this.selections.add(selection)
+    return selection
+  }
+
+  offer({ ready, has }: Selection, offset: number): void {
+    const page = this.#pageOf(offset)
+    const at = offset % pageSpan
+    if (page !== undefined && has(offset))
+      ready.add(this.#places.get(offset) ?? offset, page.priorities[at] as number, page.tenants?.[at])
+  }
+
+  /** Rebuilds the selections that consist mostly of outdated entries. Call this from time to time. */
+  tidy(): void {
+    for (const selection of this.selections) {
+      if (selection.ready.size <= 2 * this.counts.ready + pageSpan) continue
+      selection.ready.clear()
+      for (const offset of this.offsets(0, 'ready')) if (this.isOffered(offset)) this.offer(selection, offset)
+    }
+  }
+
+  #advancePage(page: Page<Note>, now: number, onDue: Parameters<QueueIndex<Note>['advance']>[1]): void {
+    let wakeAt = Number.POSITIVE_INFINITY
+    for (let at = 0; at < pageSpan; at++) {
+      while (page.dueAt(at) <= now) {
+        if (page.standingAt(at) === 'lent') onDue(page.first + at, 'timed-out')
+        else if ((page.expires?.[at] || Number.POSITIVE_INFINITY) <= now) onDue(page.first + at, 'expired')
+        else this.move(page.first + at, 'ready')
+      }
+      wakeAt = Math.min(wakeAt, page.dueAt(at))
+    }
+    page.wakeAt = wakeAt
+  }
+
+  #pageOf(offset: number): Page<Note> | undefined {
+    return this.#pages.get(offset - (offset % pageSpan))
+  }
+
+  isOffered(offset: number): boolean {
+    if (this.standingOf(offset) !== 'ready') return false
+    const lane = this.laneOf(offset)
+    return lane === undefined || (lane.offsets[lane.at] === offset && (lane.lent === 0 || this.reoffersFirst))
+  }
+
+  #count(page: Page<Note>, at: number, sign: 1 | -1): void {
+    const standing = page.standingAt(at)
+    const lane = page.lanes?.[at]
+    if (standing === undefined) return
+    this.counts[standing] += sign
+    this.bytes[standing] += sign * (page.bytes[at] as number)
+    if (standing === 'ready') page.ready += sign
+    if (standing === 'lent' && lane !== undefined) lane.lent += sign
+  }
+
+  /** Skips the messages that have left the group, and returns the group's first offset. */
+  #advance(lane: Lane): number | undefined {
+    while (lane.at < lane.offsets.length && this.laneOf(lane.offsets[lane.at] as number) !== lane) lane.at++
+    if (lane.at === lane.offsets.length) this.#lanes.delete(lane.key)
+    else if (2 * lane.at > lane.offsets.length) [lane.offsets, lane.at] = [lane.offsets.slice(lane.at), 0]
+    return lane.offsets[lane.at]
+  }
+
+  #unplace(offset: number): void {
+    const place = this.#places.get(offset)
+    if (place !== undefined && this.#places.delete(offset)) this.#placed.delete(place)
+  }
+
+  #forget(page: Page<Note>, at: number): void {
+    if (page.notes !== undefined) page.notes[at] = undefined
+    if (--page.size === 0) this.#pages.delete(page.first)
+    this.size--
+  }
+}

@@ -1,0 +1,272 @@
+/** Serves the requests for messages. A message leaves only after its loan is committed. */
+import { limits } from '../../../base/limits.ts'
+import type { Timer, Timers } from '../../../base/ports.ts'
+import { setRecent } from '../../../base/wire/maps.ts'
+import { type Holder, type Messages, processOf, type Taken, type TakeRequest } from '../calls.ts'
+import type { Lane } from '../index/page.ts'
+import type { Selection } from '../index/queue-index.ts'
+import { Bundler } from './bundler.ts'
+import type { Consumer } from './consumer-registry.ts'
+import type { QueueLeader } from './leader.ts'
+import type { Note } from './queue-state.ts'
+
+/** A pull request that waits for messages. */
+interface Pull {
+  readonly request: TakeRequest
+  readonly consumer: Consumer | undefined
+  /** The end of the log when the request arrived. */
+  readonly end: number
+  readonly offsets: number[]
+  readonly result: PromiseWithResolvers<Messages & { isReady?: boolean }>
+  readonly timer: Timer | undefined
+  selection: Selection | undefined
+  note: Note | undefined
+  bytes: number
+  isHurried: boolean
+  /** For a request that peeks: whether a message is ready. */
+  isReady: boolean
+}
+
+const none: Messages = { runs: [] }
+
+export class Dispatcher {
+  readonly #leader: QueueLeader
+  /** The request that has waited longest comes first. */
+  readonly #waiting = new Map<Holder, Pull>()
+  /** The consumer that last had each sticky group. */
+  readonly #owners = new Map<string, Holder>()
+  readonly bundler: Bundler
+
+  constructor(leader: QueueLeader, clock: Timers) {
+    this.#leader = leader
+    this.bundler = new Bundler(clock, () => leader.act())
+  }
+
+  get holders(): Iterable<Holder> {
+    return this.#waiting.keys()
+  }
+
+  /** Whether a request waits that could take a further message. */
+  get isHungry(): boolean {
+    return this.#waiting.values().some((pull) => this.#mayServe(pull) && (pull.request.peeks || hasRoom(pull)))
+  }
+
+  /** How many more messages the consumers accept. Messages that nobody may take now never count as deliverable. */
+  get credit(): number {
+    const { consumers, steadyNow, isPaused, state } = this.#leader
+    if (isPaused || state.index.lanes > 0) return 0
+    let credit = 0
+    for (const [holder, { room, roomUntil }] of consumers.all)
+      if (roomUntil > steadyNow && consumers.isActive(holder)) credit += room
+    return credit
+  }
+
+  async take(request: TakeRequest, arrivedAt: number): Promise<Taken> {
+    const leader = this.#leader
+    const { holder, seat } = request
+    const isExclusive = seat?.isExclusive || leader.queue.group?.type === 'exclusive'
+    const consumer = seat && leader.act(() => leader.consumers.enter(holder, isExclusive, seat.priority))
+    const answer =
+      typeof consumer === 'string'
+        ? { ...none, rival: processOf(consumer).peer }
+        : await leader.act(() => this.#repeat(request) ?? this.#wait(request, consumer))
+    if (isExclusive && request.max === 0) await leader.state.store.saved()
+    const asOf = request.sentAt + leader.logs.steady.now() - arrivedAt
+    const { settings, state, feeder } = leader
+    const skipped = feeder?.references.facts.skipped
+    return { ...answer, asOf, visibilityMs: settings.visibilityMs, inFlight: state.index.counts.lent, skipped }
+  }
+
+  hurry(holder: Holder, number: number): void {
+    const pull = this.#waiting.get(holder)
+    if (pull?.request.number === number) pull.isHurried = true
+  }
+
+  dismiss(holder: Holder): void {
+    const pull = this.#waiting.get(holder)
+    if (pull !== undefined) this.#answer(pull)
+  }
+
+  /** Divides the ready messages among the waiting requests, and returns the requests that are complete. */
+  lend(): Pull[] {
+    const { selections, consumers, isPaused, isServing, state } = this.#leader
+    const all = [...this.#waiting.values()]
+    for (const pull of all) pull.selection = selections.of(pull.request, pull.end)
+    const { counts, wakeAt } = state.index
+    const room = all.every(mayWait) ? all.reduce((sum, { request }) => sum + request.max, 0) : 0
+    const isHeld = this.bundler.holds(counts.ready, room, wakeAt - this.#leader.now)
+    const isComplete = ({ offsets, isHurried, isReady, selection }: Pull) =>
+      offsets.length > 0 || isReady || (isHurried && selection)
+    if (!isServing || isPaused || counts.ready === 0 || isHeld) return all.filter(isComplete)
+    const pulls = all.filter((pull) => this.#mayServe(pull))
+    for (const pull of pulls) for (const lane of pull.consumer?.lanes ?? []) this.#continue(pull, lane)
+    for (const pull of pulls) this.#giveReserved(pull)
+    const ranks = Map.groupBy(pulls, ({ consumer }) => consumer?.priority ?? 0)
+    for (const [priority, equals] of [...ranks].sort(([a], [b]) => b - a)) {
+      let left = consumers.isOutranked(priority) ? equals.filter(({ consumer }) => consumer === undefined) : equals
+      while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull))
+    }
+    for (const pull of pulls) pull.isReady = pull.request.peeks === true && (pull.selection?.ready.size ?? 0) > 0
+    return all.filter(isComplete)
+  }
+
+  answer(pulls: readonly Pull[]): void {
+    for (const pull of pulls) this.#answer(pull)
+  }
+
+  close(): void {
+    for (const { timer } of this.#waiting.values()) timer?.cancel()
+    this.bundler.close()
+  }
+
+  /** In an ordered group, no record passes a delayed record, or a record that the previous member still has. */
+  #mayServe({ consumer, request: { holder } }: Pull): boolean {
+    const { consumers, isOrdered, state } = this.#leader
+    if (consumer !== undefined && !consumers.isActive(holder)) return false
+    if (!isOrdered) return true
+    return state.index.counts.delayed === 0 && state.held.keys().every((other) => consumers.isSameMember(other, holder))
+  }
+
+  #repeat({ holder, number, isRepeat }: TakeRequest): Promise<Messages> | undefined {
+    const { held, index, store } = this.#leader.state
+    const known = this.#waiting.get(holder)
+    if (known?.request.number === number) return known.result.promise
+    if (known !== undefined && known.request.number > number) return Promise.resolve(none)
+    const [attempt] = /~.*/.exec(holder) ?? []
+    const first = (attempt && held.keys().find((each) => each.endsWith(attempt))) || holder
+    const offsets =
+      isRepeat || attempt ? [...(held.get(first) ?? [])].filter((at) => index.noteOf(at)?.number === number) : []
+    if (offsets.length === 0) return undefined
+    // A leader that has been replaced must not repeat its loans, so prove the leadership with a commit.
+    store.onChanged()
+    return this.#deliver(first, number, offsets)
+  }
+
+  #wait(request: TakeRequest, consumer: Consumer | undefined): Promise<Messages> {
+    const leader = this.#leader
+    const { holder, number, waitMs, where } = request
+    this.dismiss(holder)
+    const isHurried = waitMs <= 0
+    const hurry = () => leader.act(() => this.hurry(holder, number))
+    const timer = isHurried ? undefined : leader.logs.steady.after(Math.min(waitMs, limits.queuePollMs), hurry)
+    const [result, end] = [Promise.withResolvers<Messages & { isReady?: boolean }>(), leader.committedEnd]
+    leader.selections.decline(request)
+    const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, selection: undefined }
+    this.#waiting.set(holder, { request, consumer, end, result, timer, isHurried, ...taken })
+    if (consumer !== undefined) {
+      consumer.room = where === undefined ? (request.seat?.room ?? 0) : 0
+      consumer.roomUntil = Number.POSITIVE_INFINITY
+    }
+    return result.promise
+  }
+
+  /** A consumer gets one message in each turn, and a poll gets all that it wants. Returns whether to go on. */
+  #takeTurn(pull: Pull): boolean {
+    const { state, settings, isFifo } = this.#leader
+    do {
+      const offset = hasRoom(pull) ? pull.selection?.ready.take(settings.strictPriority === true) : undefined
+      if (offset === undefined) return false
+      if (!pull.selection?.has(offset)) continue
+      const lane = state.index.laneOf(offset)
+      const owner = (lane && this.#ownerOf(lane, offset)) ?? pull
+      if ('reserved' in owner) {
+        owner.reserved.add(offset)
+        continue
+      }
+      if (!this.#give(owner, offset) || lane === undefined) continue
+      if (isFifo && pull.request.runs) this.#continue(pull, lane)
+      if (!isFifo && owner.consumer !== undefined) this.#keep(owner, owner.consumer, lane)
+    } while (pull.consumer === undefined)
+    return true
+  }
+
+  /** Returns the request of the group's consumer, or the consumer itself if the message must wait for room. */
+  #ownerOf({ key }: Lane, offset: number): Pull | Consumer | undefined {
+    const holder = this.#owners.get(key)
+    const [consumer, owner] =
+      holder === undefined ? [] : [this.#leader.consumers.keeperOf(holder), this.#waiting.get(holder)]
+    if (consumer === undefined || owner?.selection?.has(offset) === false) return undefined
+    return owner?.selection && hasRoom(owner) ? owner : consumer
+  }
+
+  #giveReserved(pull: Pull): void {
+    const { index } = this.#leader.state
+    const { consumer, selection } = pull
+    if (consumer === undefined || selection === undefined) return
+    for (const offset of consumer.reserved) {
+      if (!hasRoom(pull)) return
+      consumer.reserved.delete(offset)
+      const lane = index.laneOf(offset)
+      if (!selection.has(offset)) index.reoffer(offset)
+      else if (lane && index.isOffered(offset) && this.#give(pull, offset)) this.#keep(pull, consumer, lane)
+    }
+  }
+
+  #keep(pull: Pull, consumer: Consumer, lane: Lane): void {
+    setRecent(this.#owners, lane.key, pull.request.holder, limits.queueGroupOwnersMax)
+    consumer.lanes.add(lane)
+    this.#continue(pull, lane)
+  }
+
+  /** Lends the next messages of a group whose earlier messages the pull has. */
+  #continue(pull: Pull, lane: Lane): void {
+    const { index } = this.#leader.state
+    const { holder } = pull.request
+    if (lane.lent === 0 || (this.#owners.get(lane.key) ?? holder) !== holder) pull.consumer?.lanes.delete(lane)
+    else
+      for (const offset of index.offsetsOf(lane)) {
+        if (index.noteOf(offset)?.holder === holder) continue
+        if (!hasRoom(pull) || index.standingOf(offset) !== 'ready' || !pull.selection?.has(offset)) return
+        this.#give(pull, offset)
+      }
+  }
+
+  #give(pull: Pull, offset: number): boolean {
+    const { loans, state } = this.#leader
+    pull.note = loans.lend(offset, pull.request, pull.note)
+    if (pull.note === undefined) return false
+    pull.offsets.push(offset)
+    pull.bytes += state.index.bytesOf(offset)
+    if (pull.consumer?.room) pull.consumer.room--
+    return true
+  }
+
+  #answer({ request: { holder, number }, consumer, offsets, result, timer, isReady }: Pull): void {
+    this.#waiting.delete(holder)
+    timer?.cancel()
+    if (consumer !== undefined) consumer.roomUntil = this.#leader.steadyNow + limits.queueImmediateMs
+    if (offsets.length > 0) this.bundler.onDelivered()
+    result.resolve(offsets.length === 0 ? { ...none, isReady } : this.#deliver(holder, number, offsets))
+  }
+
+  async #deliver(holder: Holder, number: number, offsets: readonly number[]): Promise<Messages> {
+    const leader = this.#leader
+    const { state, loans, reader } = leader
+    const isOurs = (offset: number) => {
+      const note = state.index.noteOf(offset)
+      return note?.holder === holder && note.number === number
+    }
+    await state.store.saved()
+    let packed = new Set<number>()
+    try {
+      const found = await reader.pack(offsets.values().filter(isOurs), (offset) => state.index.noteOf(offset))
+      packed = found.offsets
+      return found.messages
+    } finally {
+      leader.act(() => {
+        for (const offset of offsets.filter(isOurs)) {
+          if (packed.has(offset)) loans.start(offset)
+          else loans.unlend(offset)
+        }
+      })
+    }
+  }
+}
+
+function hasRoom({ offsets, request, bytes }: Pull): boolean {
+  return offsets.length < request.max && bytes < limits.queueResponseBytes
+}
+
+function mayWait({ consumer, isHurried }: Pull): boolean {
+  return consumer !== undefined && !isHurried
+}

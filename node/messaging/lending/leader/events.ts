@@ -1,0 +1,44 @@
+/** The latest events of a queue or group. Listeners on any peer poll the leader for them, and nothing stores them. */
+
+import { Wakeup, waitAtMost } from '../../../base/async.ts'
+import { limits } from '../../../base/limits.ts'
+import type { GroupEvent } from '../../../base/types/group.ts'
+import type { EventCursor } from '../calls.ts'
+import type { QueueLeader } from './leader.ts'
+
+type Happening = GroupEvent extends infer E ? (E extends GroupEvent ? Omit<E, 'time'> : never) : never
+
+export class LeaderEvents {
+  readonly #leader: QueueLeader
+  readonly #added = new Wakeup()
+  readonly #latest: GroupEvent[] = []
+  #count = 0
+  /** Events are kept only while somebody has asked for them lately. */
+  #askedAt = Number.NEGATIVE_INFINITY
+
+  constructor(leader: QueueLeader) {
+    this.#leader = leader
+  }
+
+  add(happening: Happening): void {
+    const { logs } = this.#leader
+    if (logs.steady.now() - this.#askedAt > 2 * limits.queuePollMs) return
+    if (this.#latest.push({ ...happening, time: logs.clock.now() }) > limits.queueEventsMax) this.#latest.shift()
+    this.#count++
+    this.#added.wake()
+  }
+
+  /** The first call of a listener, and its first call at each new leader, only learns where to go on. */
+  async after(cursor: EventCursor | undefined): Promise<{ cursor: EventCursor; events: GroupEvent[] }> {
+    const { logs, id } = this.#leader
+    const from = cursor?.leader === id ? cursor.count : undefined
+    this.#askedAt = logs.steady.now()
+    if (from === this.#count) await waitAtMost(logs.steady, limits.queuePollMs, this.#added.next())
+    const missed = this.#count - (from ?? this.#count)
+    return { cursor: { leader: id, count: this.#count }, events: missed > 0 ? this.#latest.slice(-missed) : [] }
+  }
+
+  close(): void {
+    this.#added.wake()
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * The state of a queue on its leader: the index of its messages, and a note for each message that was delivered. Every
+ * change goes through this class, which stores it with the progress. The register `loans/FIRST` has the notes of
+ * one page of the index, and the register `queue` has the facts about the whole queue. Both are JSON.
+ */
+
+import { limits } from '../../../base/limits.ts'
+import type { DeadReason, FeedId } from '../../../base/types.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
+import { queueGroup } from '../../group/settings.ts'
+import type { Replica } from '../../log/contract.ts'
+import { type Attachment, ProgressStore } from '../../log-progress/progress-store.ts'
+import type { ClientDefaults, Holder } from '../calls.ts'
+import { pageSpan, type Standing } from '../index/page.ts'
+import { QueueIndex } from '../index/queue-index.ts'
+import { jsonIn, registerValueOf } from '../registers.ts'
+
+/** Messages that were lent together share one note. */
+export interface Note {
+  /** `lapsed` means that the visibility timeout has ended, or that the holder's peer is gone. */
+  readonly state: 'lent' | 'lapsed' | 'returned' | DeadReason
+  readonly attempt: number
+  /** Identifies the latest delivery, and grows with each delivery of the message. */
+  readonly token: number
+  readonly firstAt: number
+  /** The end of the visibility timeout, or of the delay before the next delivery. */
+  readonly until: number
+  readonly holder?: Holder | undefined
+  readonly number?: number | undefined
+  /** The commit for which the message is reserved. Only that commit, or the end of `until`, ends the loan. */
+  readonly commit?: string | undefined
+  /** See `MessageRun`. */
+  readonly isOvertaken?: true | undefined
+  /** The defaults of the client that had the message last. */
+  readonly defaults?: ClientDefaults | undefined
+}
+
+export interface Facts {
+  /** The exclusive consumer, or the single active consumer. */
+  readonly sole?: { readonly holder: Holder; readonly isExclusive: boolean } | undefined
+  /** The latest purges, newest last. A repeated call must not remove the messages that were sent meanwhile. */
+  readonly purges?: readonly { readonly id: Holder; readonly end: number; readonly removed: number }[]
+  /** For each feed of the queue's topic, the index up to which its messages have moved into the log. */
+  readonly absorbed?: Readonly<Record<FeedId, number>>
+  readonly isMigrated?: boolean
+  /** All fencing tokens are above this one. */
+  readonly tokenBase?: number
+  /** The offset up to which the messages were copied to the queue's topic, and whether the topic has readers. */
+  readonly mirrored?: number
+  readonly isRead?: boolean
+}
+
+type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][] }
+
+const factsRegister = 'queue'
+const pagePrefix = 'loans/'
+
+export class QueueState implements Attachment {
+  readonly index = new QueueIndex<Note>()
+  readonly store: ProgressStore
+  /** The messages that each holder has in flight, in the order of their delivery. */
+  readonly held = new Map<Holder, Set<number>>()
+  /** Further registers that must not be stored later than the notes and the progress. */
+  companion: (Pick<Attachment, 'changes'> & { onWritten(): void }) | undefined
+  readonly #partition: Replica
+  readonly #changedPages = new Set<number>()
+  #facts: Facts
+  #hasNewFacts = false
+  /** Acknowledgements mostly come in order, so the progress store gets them as ranges. */
+  #finished: { from: number; to: number }[] = []
+  #loaded: { first: number; notes: Note[] } | undefined
+
+  constructor(partition: Replica) {
+    this.#partition = partition
+    this.store = ProgressStore.load(partition, queueGroup) ?? ProgressStore.start(partition, queueGroup, 0, false)
+    this.store.attachment = this
+    this.#facts = jsonIn<Facts>(partition.registers, factsRegister) ?? {}
+  }
+
+  get facts(): Facts {
+    return this.#facts
+  }
+
+  get purgedEnd(): number {
+    return this.#facts.purges?.at(-1)?.end ?? 0
+  }
+
+  learn(facts: Facts): void {
+    this.#facts = { ...this.#facts, ...facts }
+    this.#hasNewFacts = true
+    this.store.onChanged()
+  }
+
+  raiseTokens(tokenBase: number): void {
+    if (tokenBase > (this.#facts.tokenBase ?? 0)) this.learn({ tokenBase })
+  }
+
+  /** Returns the note that an earlier leader has stored. Call this with ascending offsets. */
+  storedNoteOf(offset: number): Note | undefined {
+    const first = offset - (offset % pageSpan)
+    if (this.#loaded?.first !== first) {
+      const { notes = [], runs = [] } = jsonIn<StoredPage>(this.#partition.registers, pagePrefix + first) ?? {}
+      this.#loaded = { first, notes: new Array(pageSpan) }
+      for (const [at, count, note] of runs) this.#loaded.notes.fill(notes[note] as Note, at, at + count)
+    }
+    return this.#loaded.notes[offset - first]
+  }
+
+  /** Deletes the pages whose messages were finished just before an earlier leader stopped. Call this after loading. */
+  dropUnusedPages(): void {
+    this.#loaded = undefined
+    for (const name of this.#partition.registers.committedNames()) {
+      const first = name.startsWith(pagePrefix) ? Number(name.slice(pagePrefix.length)) : undefined
+      if (first !== undefined && this.index.notesFrom(first).length === 0) this.#touch(first)
+    }
+  }
+
+  /** Gives a message its note without storing the note. */
+  restore(offset: number, note: Note | undefined): void {
+    const before = this.index.noteOf(offset)?.holder
+    const after = note?.holder
+    this.index.setNote(offset, note)
+    if (before === after) return
+    const held = before && this.held.get(before)
+    if (held?.delete(offset) && held.size === 0) this.held.delete(before as Holder)
+    if (after !== undefined) getOrAdd(this.held, after, () => new Set()).add(offset)
+  }
+
+  change(offset: number, standing: Standing, note: Note | undefined, until = note?.until): void {
+    this.restore(offset, note)
+    this.index.move(offset, standing, until)
+    this.#touch(offset)
+  }
+
+  finish(offset: number): void {
+    if (this.index.noteOf(offset) !== undefined) {
+      this.restore(offset, undefined)
+      this.#touch(offset)
+    }
+    if (this.index.standingOf(offset) !== undefined) this.index.move(offset, undefined)
+    const last = this.#finished.at(-1)
+    if (last?.to === offset) last.to++
+    else this.#finished.push({ from: offset, to: offset + 1 })
+    this.store.onChanged()
+  }
+
+  beforeWrite(): void {
+    this.store.finish(this.#finished.map(({ from, to }) => [from, to]))
+    this.#finished = []
+  }
+
+  changes(): ReturnType<Attachment['changes']> {
+    const changes = this.#nextPages().map((first): [string, Uint8Array] => [pagePrefix + first, this.#encode(first)])
+    if (this.#hasNewFacts) changes.push([factsRegister, registerValueOf(this.#facts)])
+    return [...changes, ...(this.companion?.changes() ?? [])]
+  }
+
+  onWritten(): { hasMore: boolean } {
+    for (const first of this.#nextPages()) this.#changedPages.delete(first)
+    this.#hasNewFacts = false
+    this.companion?.onWritten()
+    return { hasMore: this.#changedPages.size > 0 }
+  }
+
+  #nextPages(): number[] {
+    return [...this.#changedPages.values().take(limits.queuePagesPerWriteMax)]
+  }
+
+  #touch(offset: number): void {
+    this.#changedPages.add(offset - (offset % pageSpan))
+    this.store.onChanged()
+  }
+
+  #encode(first: number): Uint8Array {
+    const [all, numbers] = [this.index.notesFrom(first), new Map<Note, number>()]
+    const runs: StoredPage['runs'] = []
+    for (let at = 0, end = 1; at < all.length; at = end++) {
+      const note = all[at]
+      while (end < all.length && all[end] === note) end++
+      if (note !== undefined) runs.push([at, end - at, getOrAdd(numbers, note, () => numbers.size)])
+    }
+    return registerValueOf(runs.length === 0 ? undefined : { notes: [...numbers.keys()], runs })
+  }
+}

@@ -1,0 +1,78 @@
+/** Answers the calls of `calls.ts` on the leader of a queue or group. */
+
+import { expecting } from '../../base/tasks.ts'
+import type { LogContext } from '../log/context.ts'
+import type { LeaderCall, Replica } from '../log/contract.ts'
+import { sharingErrors } from '../log-progress/refusal.ts'
+import * as calls from './calls.ts'
+import { earlierOf } from './feeder/start.ts'
+import type { QueueLeader } from './leader/leader.ts'
+
+type Handler<R, A> = (leader: QueueLeader, request: R, arrivedAt: number) => Promise<A | undefined>
+
+export function serveCalls(logs: LogContext, leaderOf: (partition: Replica) => QueueLeader | undefined): void {
+  const serve = <R, A extends object>(call: LeaderCall<R, A>, handler: Handler<R, A>): void =>
+    logs.calls.serve(call, async (partition, request) => {
+      const [leader, arrivedAt] = [leaderOf(partition), logs.steady.now()]
+      await leader?.loaded
+      if (leader?.isMigrating) await leader.imported()
+      if (!logs.authority.holds(partition)) await new Promise<void>((resolve) => partition.confirm(resolve))
+      return leader?.isCurrent ? handler(leader, request, arrivedAt).catch(expecting(...sharingErrors)) : undefined
+    })
+
+  serve(calls.takeCall, ({ dispatcher }, request, arrivedAt) => dispatcher.take(request, arrivedAt))
+  serve(calls.settleCall, async (leader, request) => ({
+    ...(await leader.settle(request)),
+    inFlight: leader.state.index.counts.lent,
+  }))
+  serve(calls.countCall, (leader) => leader.count())
+  serve(calls.eventsCall, ({ events }, { cursor }) => events.after(cursor))
+  serve(calls.purgeCall, async (leader, request) =>
+    leader.isServing ? { removed: await leader.purge(request) } : undefined,
+  )
+
+  serve(calls.roomCall, async (leader, { bytes, count }) => ({
+    hasRoom: leader.act(() => leader.sends.hasRoom(bytes, count)),
+  }))
+  serve(calls.latestCall, async (leader, { offset }) => {
+    const { index } = leader.state
+    const note = leader.act(() => (index.standingOf(offset) === 'dying' ? undefined : index.noteOf(offset)))
+    return note?.attempt ? { latest: { attempt: note.attempt, token: note.token, isOver: note.state !== 'lent' } } : {}
+  })
+  serve(calls.browseCall, async (leader, { from, max }) => {
+    const { index } = leader.state
+    const offsets = leader.act(() => index.offsets(from).filter((offset) => index.standingOf(offset) !== 'dying'))
+    return { end: leader.committedEnd, ...(await leader.reader.pack(offsets.take(max))).messages }
+  })
+  serve(calls.messageCall, async ({ reader }, { offset }) => (await reader.pack([offset])).messages)
+  serve(calls.readCall, async ({ mirror }, { awaitsCopies }) => ({ end: await mirror.onReader(awaitsCopies) }))
+  serve(calls.absorbedCall, async ({ state }) => {
+    const absorbed = { ...state.facts.absorbed }
+    await state.store.saved()
+    return { absorbed, isRead: state.facts.isRead === true }
+  })
+
+  serve(calls.beginCall, async (leader, { start }) => {
+    if (start !== undefined) leader.act(() => leader.feeder?.begin(start))
+    const hasBegun = leader.feeder?.references.facts.start !== undefined
+    await leader.state.store.saved()
+    return { hasBegun }
+  })
+  serve(calls.widenCall, async (leader, { start }) => {
+    const {
+      feeder,
+      logs: { me, run },
+    } = leader
+    const hasBegun = feeder?.references.facts.start !== undefined
+    const id: calls.Holder = `${me}/${run}/${leader.partition.registers.version}`
+    await leader.purge({ id, keepInFlight: false, start: hasBegun ? earlierOf(feeder.needs(), start) : start })
+    return {}
+  })
+  serve(calls.groupCountCall, async (leader) => leader.feeder && leader.countGroup(leader.feeder))
+  serve(calls.needsCall, async ({ feeder, state }) => {
+    const start = feeder?.needs()
+    await state.store.saved()
+    return start && { start, seeks: state.facts.purges?.at(-1)?.id ?? '' }
+  })
+  serve(calls.batchCall, async ({ groupReader }, { offset }) => groupReader?.batchAt(offset))
+}
