@@ -81,13 +81,11 @@ async function standAlone(peer: Peer): Promise<void> {
 
 /** Publishing to the queue's topic keeps the headers that `send` would replace, such as priority, delay and expiry. */
 async function copyQueue({ source, target, name, as, signal }: Copy): Promise<number> {
-  const fifo = (await source.queues()).some((each) => each.name === name && each.settings.type === 'key-shared')
-  const from = source.queue(name, { ...bytes, fifo })
-  const { records, settings } = await from.stats()
+  const from = source.queue(name, bytes)
+  const { records } = await from.stats()
   const messages = records === 0 ? [] : await from.browse({ max: records })
-  const { type: _type, leaseMs: _leaseMs, where: _where, deadLetter, ...options } = settings
-  const to = target.queue(as, { ...bytes, ...options, fifo, ...(deadLetter !== `${name}.dead` && { deadLetter }) })
-  await to.configure(await from.configure())
+  // A call that gives no setting would not create the queue.
+  await target.queue(as, bytes).configure({ paused: null, ...(await from.configure()) })
   for await (const some of inBatches(messages, signal))
     await target.topic(as, bytes).publishMany(
       // Messages that were sent far apart may share a deduplication id, and now arrive together.

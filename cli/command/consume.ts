@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
-import { type GroupOptions, isError, limits } from '../../node/index.ts'
+import type { Group, GroupOptions } from '../../node/index.ts'
 import { findsOthers, type Opened } from '../connect/open.ts'
 import { addConsumerOptions, addGroupSettings, execVariables } from '../consume/options.ts'
 import { type ConsumerArguments, type OpenedGroup, runConsumer } from '../consume/run.ts'
 import { groupOptionsOf } from '../group/find.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
-import { tellIfUnexpected } from '../output.ts'
+import { countOf, paint, tell, tellIfUnexpected } from '../output.ts'
 import { warnOfLog } from '../print/other-kind.ts'
 
 interface ConsumeOptions extends ConsumerArguments, GroupOptions {
@@ -16,7 +16,7 @@ export function addConsume(program: Command): void {
   const command = program
     .command('consume')
     .description(
-      `Consume a topic as a member of a consumer group. Prints each record, or runs a command for it. The first member creates the group with the given settings. If a later member gives --max-receives or --dead-letter, the new value applies to the whole group. A later member cannot change --type, --lease-ms, --quorum or --where. ${execVariables({ hasGroup: true })}`,
+      `Consume a topic as a member of a consumer group. Prints each record, or runs a command for it. The first member creates the group with the given settings. If a later member gives --max-receives, --dead-letter or --lease-ms, the new value applies to the whole group. A later member cannot change --type or --where, and need not repeat them. ${execVariables({ hasGroup: true })}`,
     )
     .argument('<topic>', "a topic, or a pattern such as 'orders.*'")
     .requiredOption('--group <name>', 'the group to join. Each record is delivered to one member of the group')
@@ -29,28 +29,26 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
   )
 }
 
-/** Opens the group with its existing settings. A given option that conflicts with them fails at the first use. */
 async function groupOf(
   opened: Opened,
   topic: string,
   options: ConsumeOptions,
   stop: AbortSignal,
 ): Promise<OpenedGroup> {
-  const { from, ...asked } = groupOptionsOf(options)
-  const open = ({ leaseMs = limits.groupLeaseMs, ...settings }: GroupOptions) => {
-    const all = { ...settings, leaseMs, from }
-    return { group: opened.peer.topic<Uint8Array>(topic, { codec: 'bytes' }).group(options.group, all), leaseMs }
-  }
   // Another peer may know the settings of the group.
   await findsOthers(opened, stop)
   warnOfLog(opened.peer, topic, 'log consume', options.namespace).catch(tellIfUnexpected)
-  const fresh = open(asked)
-  try {
-    await fresh.group.status()
-    return fresh
-  } catch (error) {
-    if (!isError(error, 'GroupConflict')) throw error
-    const { type, leaseMs, quorum } = error.data.has
-    return open({ type, leaseMs, quorum, ...asked })
+  const group = opened.peer.topic<Uint8Array>(topic, { codec: 'bytes' }).group(options.group, groupOptionsOf(options))
+  const { leaseMs } = (await group.status()).settings
+  tellSkipped(group).catch(tellIfUnexpected)
+  return { group, leaseMs }
+}
+
+/** Ends when the peer closes. */
+async function tellSkipped(group: Group<Uint8Array>): Promise<void> {
+  for await (const event of group.events()) {
+    if (event.type !== 'skipped') continue
+    const reason = `the retention of ${event.topic ?? group.topic} removed them before the group had acknowledged them`
+    tell(`${paint('yellow', 'skipped')} ${countOf(event.count, 'record')}: ${reason}`)
   }
 }

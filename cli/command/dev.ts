@@ -125,7 +125,7 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
     if (isExposed && !json)
       note('For commands, or a console beyond loopback, start with GRAPEVINE_TOKEN. `grapevine open` creates a link.')
     for (const warning of cluster.warnings) tell(warning)
-    for (const { peer } of cluster.members) tellUnmetOptions(peer).catch(tellIfUnexpected)
+    for (const { peer } of cluster.members) tellWarnings(peer).catch(tellIfUnexpected)
     if (chaos?.length && !json) tell(`chaos is on: repeat this run with --seed ${seed}`)
     if (isExposed)
       tell(`${paint('yellow', 'no login')} on ${bind}: anybody on the network can read, send and delete messages`)
@@ -137,10 +137,11 @@ async function dev(command: string[], given: DevOptions & { json?: boolean; defi
   }
 }
 
-async function tellUnmetOptions(peer: Peer): Promise<void> {
+async function tellWarnings(peer: Peer): Promise<void> {
   for await (const event of peer.events()) {
     if (event.type === 'option-unmet')
       tell(`${paint('yellow', 'unmet')} ${event.protocol} ${event.option}: ${event.reason}`)
+    if (event.type === 'topic-taken') tell(`${paint('yellow', 'warning')} ${event.reason}`)
   }
 }
 

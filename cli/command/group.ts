@@ -27,9 +27,13 @@ export const group: Noun = {
     },
     set: {
       description:
-        'Change the dead-letter settings of a group on a topic. The settings --type, --lease-ms and --quorum are fixed when the group is created. For a group on a log, give --max-receives and --dead-letter to each `log consume` command instead.',
+        'Change the lease and the dead-letter settings of a group on a topic. The settings --type and --where are fixed when the group is created. For a group on a log, give the settings to each `log consume` command instead.',
       define: (command) =>
-        named(command).addOption(groupOptions.maxReceives()).addOption(groupOptions.deadLetter('TOPIC')).action(set),
+        named(command)
+          .addOption(groupOptions.maxReceives())
+          .addOption(groupOptions.deadLetter('TOPIC'))
+          .addOption(groupOptions.leaseMs())
+          .action(set),
     },
     delete: {
       description:

@@ -123,7 +123,11 @@ export const log: Noun = {
           )
           .addOption(groupOptions.maxReceives('default'))
           .addOption(groupOptions.deadLetter('LOG', 'default'))
-          .addOption(groupOptions.leaseMs('default'))
+          .addOption(
+            groupOptions.leaseMs(
+              'how many milliseconds a member may be unreachable before other members take over its records (default: 5000)',
+            ),
+          )
           .action(consume),
     },
     seek: {

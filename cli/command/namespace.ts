@@ -1,4 +1,3 @@
-import { Option } from 'commander'
 import type { NamespaceSummary } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { mayDelete } from '../input/confirm.ts'
@@ -31,9 +30,8 @@ export const namespace: Noun = {
     },
     set: {
       description:
-        'Change the quota or the queue engine of a namespace. The value `none` removes a setting, and settings that are left out stay as they are.',
-      define: (command) =>
-        addQuotaOptions(command.argument('<namespace>'), { takesNone: true }).addOption(queueEngine()).action(set),
+        'Change the quota of a namespace. The value `none` removes a limit, and limits that are left out stay as they are.',
+      define: (command) => addQuotaOptions(command.argument('<namespace>'), { takesNone: true }).action(set),
     },
     delete: {
       description:
@@ -45,12 +43,6 @@ export const namespace: Noun = {
           .action(remove),
     },
   },
-}
-
-function queueEngine(): Option {
-  const description =
-    'the engine of new durable queues. With `none`, AMQP quorum queues and SQS FIFO queues get a log if the cluster has three members, and other queues are classic'
-  return new Option('--queue-engine <name>', description).choices(['classic', 'log', 'none'])
 }
 
 async function list(options: PlaceOptions): Promise<void> {
@@ -79,14 +71,8 @@ async function create(name: string, options: PlaceOptions & QuotaOptions<number>
   })
 }
 
-async function set(
-  name: string,
-  options: PlaceOptions & QuotaOptions<Limit> & { queueEngine?: QueueEngineName | 'none' },
-): Promise<void> {
-  const change = {
-    ...limitsOf(quotaIn(options)),
-    queueEngine: options.queueEngine === 'none' ? null : options.queueEngine,
-  }
+async function set(name: string, options: PlaceOptions & QuotaOptions<Limit>): Promise<void> {
+  const change = limitsOf(quotaIn(options))
   await print(await withPeer(options, ({ peer }) => peer.namespaces.configure(name, change)), options)
 }
 
@@ -105,6 +91,5 @@ async function remove(name: string, options: PlaceOptions & { yes?: boolean }): 
 function print(summary: NamespaceSummary, { json }: PlaceOptions): Promise<void> {
   if (json) return writeJson(summary)
   const rows = [...quotaRows(summary.quota), ...contents.map((kind) => [kind, summary[kind].join(', ') || '-'])]
-  if (summary.queueEngine !== undefined) rows.push(['queue engine', summary.queueEngine])
   return write(table(['NAMESPACE', summary.name], rows))
 }

@@ -4,7 +4,7 @@ import { addSourceOptions, valuesDescription } from '../input/source.ts'
 import { argumentOf } from '../input/text.ts'
 import type { Noun } from '../noun/noun.ts'
 import { atLeastOne, count, header, period } from '../options/argument.ts'
-import { create, deleteExisting, migrate, pause, resume, set } from '../queue/change.ts'
+import { create, deleteExisting, pause, resume, set } from '../queue/change.ts'
 import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
 import { browse, purge, redrive } from '../queue/contents.ts'
@@ -34,7 +34,7 @@ export const queue: Noun = {
     },
     set: {
       description:
-        'Change the settings of a queue on all peers. Only --engine, --fifo and --quorum cannot change. Creates the queue if it does not exist.',
+        'Change the settings of a queue on all peers. Takes the same settings as `queue create`, and keeps those that are left out. --fifo cannot change once the queue has had a message. Creates the queue if it does not exist.',
       mayCreateData: true,
       define: (command) => addAllSettings(command.argument('<queue>')).action(set),
     },
@@ -131,11 +131,6 @@ export const queue: Noun = {
       description: 'Stop delivering a queue to its HTTP endpoint. The messages stay in the queue.',
       define: (command) => command.argument('<queue>').action(unpush),
     },
-    migrate: {
-      description:
-        'Move a classic queue to a log, with its messages. Sends and deliveries wait meanwhile. All members must be running. If the command is interrupted, the move goes on: run it again to see the progress.',
-      define: (command) => command.argument('<queue>').action(migrate),
-    },
   },
 }
 
@@ -169,7 +164,11 @@ function defineSend(command: Command): Command {
       period,
     )
     .option('--header <name=value>', 'add this header to every message (repeatable)', header)
-    .option('--confirm <n>', 'for a classic queue: how many other peers must store each message, as for `pub`', count)
+    .option(
+      '--confirm <n>',
+      'how many other peers must store each message (default: enough for a majority of the replicas)',
+      count,
+    )
     .option('--timeout <duration>', 'how long to wait for the confirmations (default: 30s)', period)
   return addBasicSettings(command).action(send)
 }

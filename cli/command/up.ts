@@ -23,7 +23,7 @@ import { announce, defaultFolder, lastIn } from '../connect/folder.ts'
 import { peerOptionsOf, retryWhileInUse } from '../connect/open.ts'
 import { applyAtStart, readDefinitions } from '../definitions.ts'
 import { risksOf, withDefaults } from '../options/serve.ts'
-import { isBrokenPipe, note, paint, shellWord, tell, tellIfUnexpected, writeJson } from '../output.ts'
+import { countOf, isBrokenPipe, note, paint, shellWord, tell, tellIfUnexpected, writeJson } from '../output.ts'
 import { aborted, started, stopSignal } from '../process/stop.ts'
 import { limitYoungGeneration } from '../process/young-generation.ts'
 import { addUpOptions, type UpOptions } from '../up/options.ts'
@@ -31,7 +31,7 @@ import { setAside } from '../up/rejoin.ts'
 
 const joinReportMs = 5_000
 /** Routine events, which `--quiet` hides. All other events report a problem. */
-const everyday = new Set<PeerEvent['type']>(['friend-joined', 'friend-left', 'carrying', 'released'])
+const everyday = new Set<PeerEvent['type']>(['friend-joined', 'friend-left', 'carrying', 'released', 'importing'])
 const storingReasons = {
   subscribed: 'because it is read on this peer',
   carried: 'as configured',
@@ -285,11 +285,15 @@ function greet(
 }
 
 function sentenceOf(event: PeerEvent): string {
-  const { type, time, ...rest } = event
+  return `${paint('dim', new Date(event.time).toTimeString().slice(0, 8))} ${textOf(event)}`
+}
+
+function textOf(event: PeerEvent): string {
+  if (event.type === 'carrying') return `storing topic ${event.topic}, ${storingReasons[event.because]}`
+  if (event.type === 'topic-taken') return `topic taken: ${event.reason}`
+  if (event.type === 'importing')
+    return `${event.isDone ? 'imported' : 'importing'} ${event.queue}: ${countOf(event.moved, 'message')}`
+  const { type, time: _, ...rest } = event
   const details = Object.entries(rest).map(([name, value]) => `${name} ${value}`)
-  const said =
-    event.type === 'carrying'
-      ? `storing topic ${event.topic}, ${storingReasons[event.because]}`
-      : [type.replaceAll('-', ' '), details.join(', ')].filter(Boolean).join(': ')
-  return `${paint('dim', new Date(time).toTimeString().slice(0, 8))} ${said}`
+  return [type.replaceAll('-', ' '), details.join(', ')].filter(Boolean).join(': ')
 }

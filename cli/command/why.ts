@@ -62,14 +62,13 @@ function textOf(
       if (known === undefined || (!known.done && (standing.done || standing.attempts > known.attempts)))
         groups.set(standing.group, standing)
     }
-  const work = [...groups.values()].map(({ group, slot, holder, attempts, done }) => [
+  const work = [...groups.values()].map(({ group, holder, attempts, done }) => [
     group === '_queue' ? 'the queue' : group,
-    String(slot),
     holder === undefined ? '-' : nameOf(holder),
     done ? 'acknowledged' : attempts === 0 ? 'not delivered yet' : `delivered ${attempts} times, not acknowledged`,
   ])
   const parts = [`${head}\n`, table(['PEER', 'WAY', 'AFTER', 'HELD'], ways)]
-  if (work.length > 0) parts.push(table(['GROUP', 'SLOT', 'HOLDER', 'WORK'], work))
+  if (work.length > 0) parts.push(table(['GROUP', 'HOLDER', 'WORK'], work))
   return parts.join('\n')
 }
 

@@ -51,24 +51,16 @@ export const groupOptions = {
     ).argParser(count),
   deadLetter: (source: 'TOPIC' | 'LOG', label = forNewGroup) =>
     new Option('--dead-letter <topic>', `the topic that receives the dead letters (${label}: ${source}.dead)`),
-  leaseMs: (label = forNewGroup) =>
-    new Option(
-      '--lease-ms <n>',
-      `how many milliseconds a member may be unreachable before other members take over its records (${label}: 5000)`,
-    ).argParser(atLeastOne),
-  quorum: () =>
-    new Option(
-      '--quorum',
-      'for a new group: in a network partition, deliver records only on the side with a majority of the members',
-    ),
+  leaseMs: (
+    description = `how many milliseconds a consumer has to acknowledge a record before it is redelivered (${forNewGroup}: 30000)`,
+  ) => new Option('--lease-ms <n>', description).argParser(atLeastOne),
 }
 
 /** Adds all settings of a group on a topic. */
 export function addGroupSettings(command: Command): Command {
-  const { type, from, maxReceives, deadLetter, leaseMs, quorum } = groupOptions
+  const { type, from, maxReceives, deadLetter, leaseMs } = groupOptions
   const where = whereOption('for a new group: deliver only the matching records, and skip the others')
-  for (const option of [type(), from(), where, maxReceives(), deadLetter('TOPIC'), leaseMs(), quorum()])
-    command.addOption(option)
+  for (const option of [type(), from(), where, maxReceives(), deadLetter('TOPIC'), leaseMs()]) command.addOption(option)
   return command
 }
 

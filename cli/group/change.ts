@@ -70,11 +70,11 @@ export async function set(source: string, name: string, options: GroupArguments 
   const change = groupOptionsOf(options)
   const settings = await withGroup(source, name, options, async (group) => {
     if (group.kind === 'log') throw noSharedSettings(source)
-    const has = group.summary.settings
+    const { maxReceives, deadLetter, leaseMs } = group.summary.settings
     // A peer ignores a request that repeats its previous one. Requesting the current values first avoids that.
-    await group.open({ maxReceives: has.maxReceives, deadLetter: has.deadLetter }).status()
-    await group.open(change).status()
-    return { ...has, ...change }
+    const current = Object.entries({ maxReceives, deadLetter, leaseMs }).filter(([setting]) => setting in change)
+    await group.open(Object.fromEntries(current)).status()
+    return (await group.open(change).status()).settings
   })
   await (options.json ? writeJson(settings) : write(table(['GROUP', name], settingRows(settings))))
 }

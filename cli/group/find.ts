@@ -36,8 +36,8 @@ export function stoppedConsumers(name: string, members: readonly object[]): numb
 
 /** Returns the group settings among a command's options. Options that were not given are left out. */
 export function groupOptionsOf(options: GroupOptions): GroupOptions {
-  const { type, from, where, maxReceives, deadLetter, leaseMs, quorum } = options
-  const given = { type, from, where, maxReceives, deadLetter, leaseMs, quorum: quorum || undefined }
+  const { type, from, where, maxReceives, deadLetter, leaseMs } = options
+  const given = { type, from, where, maxReceives, deadLetter, leaseMs }
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
 }
 
@@ -69,9 +69,8 @@ export async function findGroup(
   }
   if (isOnLog) return { kind: 'log', open: () => peer.log<Uint8Array>(source, { codec: 'bytes' }).group(name) }
   if (summary === undefined) return undefined
-  const { type, leaseMs, quorum } = summary.settings
   const topic = peer.topic<Uint8Array>(source, { codec: 'bytes' })
-  return { kind: 'topic', summary, open: (change) => topic.group(name, { type, leaseMs, quorum, ...change }) }
+  return { kind: 'topic', summary, open: (change) => topic.group(name, change) }
 }
 
 /** Runs `act` with an existing group. Throws `InvalidOption` if the group does not exist. */

@@ -38,18 +38,15 @@ async function logGroups(peer: Peer, only: string | undefined): Promise<ListedLo
 }
 
 function groupTable(firstHeading: string, rows: string[][]): string {
-  return table([firstHeading, 'GROUP', 'TYPE', 'MEMBERS', 'SLOTS HELD', 'LAG', 'SETTINGS'], rows)
+  return table([firstHeading, 'GROUP', 'TYPE', 'MEMBERS', 'PARTITIONS HELD', 'LAG', 'SETTINGS'], rows)
 }
 
-function topicGroupRow({ topic, name, settings, members, slots, lag }: GroupSummary): string[] {
-  const { type, leaseMs, maxReceives, deadLetter, quorum } = settings
-  const held = members.reduce((sum, member) => sum + member.slots, 0)
+function topicGroupRow({ topic, name, settings, members, lag }: GroupSummary): string[] {
+  const { type, leaseMs, maxReceives, deadLetter } = settings
   const words = [`lease ${leaseMs} ms`, `${maxReceives} receives`, `dead letters to ${deadLetter}`]
-  if (quorum) words.push('quorum')
-  return [topic, name, type, String(members.length), `${held}/${slots}`, String(lag ?? '-'), words.join(', ')]
+  return [topic, name, type, String(members.length), '-', String(lag ?? '-'), words.join(', ')]
 }
 
-/** The slots of a group on a log are the partitions of the log. */
 function logGroupRow({ log, name, members, partitions, lag }: ListedLogGroup): string[] {
   const held = partitions && `${partitions.filter(({ holder }) => holder !== undefined).length}/${partitions.length}`
   return [log, name, 'log', String(members?.length ?? '-'), held ?? '-', String(lag ?? '-'), '-']
@@ -76,23 +73,20 @@ export async function show(source: string, name: string, options: GroupArguments
       ['in flight', String(summary.inFlight)],
       ['delayed', String(summary.delayed)],
       ['redelivered', String(summary.redelivered)],
+      ['skipped', String(summary.skipped)],
       ...settingRows(summary.settings),
-      ...summary.members.map((member) => [
-        `member ${nameOf(member.peer)}`,
-        `${member.slots} of ${summary.slots} slots, ${member.inFlight} in flight`,
-      ]),
+      ...summary.members.map((member) => [`member ${nameOf(member.peer)}`, `${member.inFlight} in flight`]),
     ]
     await write(table(['GROUP', name], rows))
   })
 }
 
-export function settingRows({ type, leaseMs, maxReceives, deadLetter, quorum, where }: GroupSettings): string[][] {
+export function settingRows({ type, leaseMs, maxReceives, deadLetter, where }: GroupSettings): string[][] {
   return [
     ['type', type],
     ['lease', `${leaseMs} ms`],
     ['max receives', maxReceives === 0 ? 'no limit' : String(maxReceives)],
     ['dead letters', deadLetter],
-    ['quorum', quorum ? 'yes' : 'no'],
     ...(where === undefined ? [] : [['where', where]]),
   ]
 }

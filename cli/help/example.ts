@@ -82,7 +82,6 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'queue resume': ['grapevine queue resume jobs'],
   'queue push': ['grapevine queue push orders https://shop.example.org/hooks'],
   'queue unpush': ['grapevine queue unpush orders'],
-  'queue migrate': ['grapevine queue migrate jobs'],
   'queue list': ['grapevine queue list'],
   subject: ["grapevine subject subscribe 'home/#'", 'grapevine subject publish home/kitchen/temperature 21.5 --retain'],
   'subject publish': ['grapevine subject publish home/kitchen/temperature 21.5 --retain'],

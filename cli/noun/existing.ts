@@ -4,7 +4,7 @@ import { GrapevineError } from '../../node/index.ts'
 import { note, writeJson } from '../output.ts'
 
 /** How long a topic, queue or group that was created on another peer may take to become known here. */
-export const discoveryMs = 3_000
+const discoveryMs = 3_000
 
 /** Calls `find` until it returns a result. Returns undefined if there is none after `discoveryMs`. */
 export async function discover<T>(find: () => Promise<T | undefined>, stop: AbortSignal): Promise<T | undefined> {

@@ -1,44 +1,43 @@
-/** `grapevine queue create`, `set`, `pause`, `resume`, `migrate` and `delete`. */
+/** `grapevine queue create`, `set`, `pause`, `resume` and `delete`. */
 
+import type { QueueRulesChange } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { mayDelete } from '../input/confirm.ts'
 import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
-import {
-  type ByteQueue,
-  openQueue,
-  optionsOf,
-  type QueueCommandOptions,
-  unsetSettings,
-  withExistingQueue,
-  withQueue,
-} from './open.ts'
-import { changeRules, type RuleOptions, rulesChangeOf } from './rules.ts'
-import { settingRows } from './settings.ts'
+import { type ByteQueue, openQueue, type QueueCommandOptions, withExistingQueue } from './open.ts'
+import { settingRows, settingsIn, settingsOf } from './settings.ts'
 
 type DeleteOptions = PlaceOptions & { yes?: boolean }
 
-export async function create(name: string, options: QueueCommandOptions & RuleOptions): Promise<void> {
+/** A call without a change only reads. This change asks for nothing but a default, and so only creates the queue. */
+const creation: QueueRulesChange = { paused: null }
+
+/** The defaults that a queue does not report. */
+const unset = { maxLength: 0, maxBytes: 0, overflow: 'drop-head' }
+
+export async function create(name: string, options: QueueCommandOptions): Promise<void> {
   await withPeer(options, async ({ peer }) => {
-    const asked = optionsOf(options)
+    const asked = settingsIn(options)
     const isNew = !(await peer.queues()).some((queue) => queue.name === name)
-    const settings = await applyRules(await openQueue(peer, name, isNew ? asked : {}), isNew ? options : {})
-    const has = { engine: 'classic', ...unsetSettings, ...settings, fifo: settings.type === 'key-shared' }
-    if (!isNew) requireSameSettings('queue', name, { ...asked, ...rulesChangeOf(options) }, has)
+    const queue = await openQueue(peer, name)
+    if (isNew) await queue.configure({ ...creation, ...asked })
+    const settings = await settingsOf(queue)
+    if (!isNew) requireSameSettings('queue', name, asked, { ...unset, ...settings })
     if (options.json) await writeJson({ name, ...settings })
     else noteCreated('queue', name, isNew)
   })
 }
 
-export async function set(name: string, options: QueueCommandOptions & RuleOptions): Promise<void> {
-  const settings = await withQueue(name, options, (queue) => applyRules(queue, options), { creates: true })
+export async function set(name: string, options: QueueCommandOptions): Promise<void> {
+  const settings = await withPeer(options, async ({ peer }) => {
+    const queue = await openQueue(peer, name)
+    const asked = settingsIn(options)
+    if (Object.keys(asked).length > 0) await queue.configure(asked)
+    else if (!(await queue.configure()).paused) await queue.configure(creation)
+    return settingsOf(queue)
+  })
   await (options.json ? writeJson(settings) : write(table(['QUEUE', name], settingRows(settings))))
-}
-
-/** Resolves with the settings and the rules that the queue has afterwards. */
-async function applyRules(queue: ByteQueue, options: RuleOptions) {
-  const rules = await changeRules(queue, options)
-  return { ...(await queue.stats()).settings, ...rules }
 }
 
 export function pause(name: string, options: PlaceOptions): Promise<void> {
@@ -53,18 +52,6 @@ async function setPaused(name: string, paused: boolean, options: PlaceOptions): 
   await withExistingQueue(name, options, (queue) => queue.configure({ paused }))
   if (options.json) await writeJson({ name, paused })
   else note(`queue ${name} ${paused ? 'is paused' : 'delivers again'}`)
-}
-
-export function migrate(name: string, options: PlaceOptions): Promise<void> {
-  return withExistingQueue(name, options, async (queue, _, stop) => {
-    const onProgress = (moved: number) => {
-      stop.throwIfAborted()
-      if (!options.json) note(`the log of queue ${name} has ${countOf(moved, 'message')}`)
-    }
-    await queue.migrate({ onProgress })
-    if (options.json) await writeJson({ name, engine: 'log' })
-    else note(`queue ${name} is on a log`)
-  })
 }
 
 export function deleteExisting(name: string, options: DeleteOptions): Promise<void> {

@@ -29,7 +29,7 @@ export function definePush(command: Command): Command {
 async function push(name: string, url: string, given: PushCommandOptions): Promise<void> {
   const { secret, concurrency, timeout: timeoutMs, ...place } = given
   const asked = { secret, concurrency, timeoutMs }
-  const pushed = await withQueue(name, place, (queue) => queue.push(url, asked), { creates: true })
+  const pushed = await withQueue(name, place, (queue) => queue.push(url, asked))
   if (given.json) return writeJson({ name, ...pushed })
   if (pushed.state === 'not-allowed') tell(`${pushed.problem}, so the messages wait: see \`grapevine up --allow-push\``)
   note(`queue ${name} is pushed to ${pushed.url}${secret === undefined ? ', and signed with this secret:' : ''}`)

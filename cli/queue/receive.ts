@@ -3,11 +3,11 @@ import type { Opened } from '../connect/open.ts'
 import { newline, note, paint, tell, write, writeJson } from '../output.ts'
 import { jsonLine } from '../print/json-line.ts'
 import type { PrintOptions } from '../sub/options.ts'
-import { type ByteQueue, type QueueCommandOptions, withQueue } from './open.ts'
+import { type ByteQueue, type QueueCommandOptions, withExistingQueue, withQueue } from './open.ts'
 
 const lostBecause = {
   settled: 'was already acknowledged or rejected',
-  expired: 'has expired, or was not received through this peer: use --extend if a message needs more time',
+  expired: 'has expired, or is not from this queue: use --extend if a message needs more time',
   taken: 'was taken over by another peer, which redelivers the message',
   unheard: 'was acknowledged, but a majority of the peers did not confirm that: the message may be redelivered',
 }
@@ -49,7 +49,7 @@ export async function receive(
       await Promise.all(acks)
     }
   }
-  await withQueue(name, { ...options, visibility: undefined }, act, { creates: true, isPatient: wait > 0 })
+  await withQueue(name, { ...options, visibility: undefined }, act, { isPatient: wait > 0 })
   if (got > 0) return
   note('no message was available')
   process.exitCode = 1
@@ -83,7 +83,7 @@ export async function settle(
   }
   const done = outcomes[how]
   let failures = 0
-  await withQueue(name, options, async (queue, opened) => {
+  await withExistingQueue(name, options, async (queue, opened) => {
     if (opened.kind !== 'running') {
       const sentence =
         'receipts need a running peer, and no peer runs in this data directory: give the right directory with --data'

@@ -43,9 +43,9 @@ export async function send(name: string, values: string[], options: SendArgument
     }
   }
   // A group id implies a FIFO queue, because only those have message groups.
-  const fifo = options.fifo || options.groupId !== undefined
+  const fifo = options.groupId === undefined ? options.fifo : true
   try {
-    await withQueue(name, { ...options, fifo }, sendAll, { creates: true, stop })
+    await withQueue(name, { ...options, fifo }, sendAll, { stop })
     isWhole = result.confirmed === result.published && source.skipped === 0 && !stop.aborted
   } finally {
     source.end()

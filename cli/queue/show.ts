@@ -7,7 +7,6 @@ import { matchText } from '../exchange/show.ts'
 import { peerText, table, tell, write, writeJson } from '../output.ts'
 import { withExistingQueue } from './open.ts'
 import { pushRows } from './push.ts'
-import { changeRules } from './rules.ts'
 import { orderOf, settingRows } from './settings.ts'
 
 export async function list(options: PlaceOptions): Promise<void> {
@@ -15,7 +14,7 @@ export async function list(options: PlaceOptions): Promise<void> {
   await (options.json ? writeJson(queues) : write(queueTable(queues)))
 }
 
-/** A peer counts only the queues that it stores. The inventory has the counts of the others. */
+/** The inventory may have the counts that a queue's leader has not reported in time. */
 async function withAllCounts(peer: Peer, namespace: string | undefined): Promise<QueueSummary[]> {
   const queues = await peer.queues()
   if (queues.length >= limits.groupsListedMax) tell('this list is cut short: `grapevine inventory queues` lists all')
@@ -42,7 +41,7 @@ function queueTable(queues: readonly Omit<QueueSummary, 'members'>[]): string {
 
 export async function show(name: string, options: PlaceOptions): Promise<void> {
   await withExistingQueue(name, options, async (queue, { peer }) => {
-    const [stats, rules, bindings] = [await queue.stats(), await changeRules(queue, {}), await bindingsOf(peer, name)]
+    const [stats, rules, bindings] = [await queue.stats(), await queue.configure(), await bindingsOf(peer, name)]
     // A user may be allowed to see the queue, but not its endpoint.
     const push = await queue.pushStatus().catch(expecting('ApiFailed'))
     if (options.json) return writeJson({ ...stats, rules, bindings, push })
@@ -55,7 +54,7 @@ export async function show(name: string, options: PlaceOptions): Promise<void> {
       ...(oldestAgeMs === undefined ? [] : [['oldest', durationText(oldestAgeMs)]]),
       ...consumers.map((each) => ['consumer', consumerText(each, peerText({ id: each.peer }))]),
       ...pushRows(push),
-      ...settingRows({ ...stats.settings, ...rules }),
+      ...settingRows(Object.assign({}, stats.settings, rules)),
       ...bindings.map((binding) => [`bound to ${binding.exchange}`, matchText(binding) || '-']),
     ]
     await write(table(['QUEUE', name], rows))

@@ -91,21 +91,18 @@ function topicsView(now: Snapshot, before: Snapshot | undefined): View {
 }
 
 function groupsView(now: Snapshot): View {
-  const rows = now.groups.map(({ topic, name, settings, members, slots, lag, inFlight, redelivered }) => {
-    const held = members.reduce((sum, member) => sum + member.slots, 0)
-    return [
-      text(name),
-      text(topic),
-      text(settings.type),
-      whole(members.length),
-      { text: `${held} of ${slots}`, value: held },
-      known(lag),
-      whole(inFlight),
-      whole(redelivered),
-    ]
-  })
-  const heads = ['GROUP', 'TOPIC', 'TYPE', 'MEMBERS', 'SLOTS', 'LAG', 'IN FLIGHT', 'REDELIVERED']
-  return { name: 'groups', heads, rows, sort: 5 }
+  const rows = now.groups.map(({ topic, name, settings, members, lag, inFlight, redelivered, skipped }) => [
+    text(name),
+    text(topic),
+    text(settings.type),
+    whole(members.length),
+    known(lag),
+    whole(inFlight),
+    whole(redelivered),
+    whole(skipped),
+  ])
+  const heads = ['GROUP', 'TOPIC', 'TYPE', 'MEMBERS', 'LAG', 'IN FLIGHT', 'REDELIVERED', 'SKIPPED']
+  return { name: 'groups', heads, rows, sort: 4 }
 }
 
 function queuesView(now: Snapshot): View {
