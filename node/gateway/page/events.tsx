@@ -24,7 +24,16 @@ export function Events() {
   )
 }
 
-const harmless = ['friend-joined', 'friend-left', 'carrying', 'released', 'damage-repaired', 'topic-deleted', 'changed']
+const harmless = [
+  'friend-joined',
+  'friend-left',
+  'carrying',
+  'released',
+  'damage-repaired',
+  'topic-deleted',
+  'changed',
+  'importing',
+]
 
 function isBad({ type }: PeerEvent): boolean {
   return !harmless.includes(type)
@@ -96,6 +105,9 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
       return `The ${event.protocol.toUpperCase()} login of ${event.user} from ${event.address} was refused: ${event.reason}.`
     case 'changed':
       return `${event.user} at ${event.address} made a change: ${event.action}`
+    case 'importing':
+      return `${event.isDone ? 'Imported' : 'Importing'} ${event.queue} after an upgrade: ${many(event.moved, 'message')}.`
+    case 'topic-taken':
     case 'not-joined':
     case 'not-handed-over':
     case 'cluster-apart':

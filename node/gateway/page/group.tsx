@@ -4,14 +4,14 @@ import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { ackRate, Chart, useHistory } from './chart.tsx'
 import { DeadLetters } from './dead-letters.tsx'
-import { Ask, NumberField, numberIn, textIn } from './forms.tsx'
+import { Ask, changesOf, NumberField, numberIn, textIn } from './forms.tsx'
 import { groupTypes } from './groups.tsx'
 import { Empty, Fact, Loading, Named, Peer, Title } from './parts.tsx'
 import { deliveryLimit } from './queue-rules.tsx'
 import { Seek } from './seek.tsx'
 import { useGroups } from './state.ts'
 import { Table } from './table.tsx'
-import { allOf, duration, exactDuration, rate } from './text.ts'
+import { allOf, duration, exactDuration, many, rate } from './text.ts'
 
 export function Group({ topic, name }: { topic: string; name: string }) {
   const groups = useGroups(topic)
@@ -69,6 +69,11 @@ export function Group({ topic, name }: { topic: string; name: string }) {
               ]}
             />
           </div>
+          {group.skipped > 0 && (
+            <p class="bad">
+              Retention has removed {many(group.skipped, 'record')} that the group had not acknowledged.
+            </p>
+          )}
           <h2>Settings</h2>
           <Settings {...group} />
           <h2>Consumers</h2>
@@ -80,19 +85,18 @@ export function Group({ topic, name }: { topic: string; name: string }) {
   )
 }
 
-function Settings({ settings: { type, leaseMs, maxReceives, deadLetter, quorum } }: GroupSummary) {
+function Settings({ settings: { type, leaseMs, maxReceives, deadLetter } }: GroupSummary) {
   return (
     <dl>
       <Fact name="Type">{groupTypes[type]}</Fact>
       <Fact name="Lease">A record is redelivered if it is not acknowledged within {exactDuration(leaseMs)}.</Fact>
       <Fact name="Delivery limit">{deliveryLimit(maxReceives, 'record')}</Fact>
       <Fact name="Dead letters">Moved to the queue {deadLetter}.</Fact>
-      {quorum && <Fact name="Quorum">During a network partition, only the majority side delivers records.</Fact>}
     </dl>
   )
 }
 
-function Members({ label, members, slots }: { label: string; members: GroupSummary['members']; slots?: number }) {
+function Members({ label, members }: { label: string; members: GroupSummary['members'] }) {
   if (members.length === 0) return <Empty>No consumer is connected.</Empty>
   return (
     <Table
@@ -102,22 +106,13 @@ function Members({ label, members, slots }: { label: string; members: GroupSumma
       columns={[
         { head: 'Active peer', cell: ({ peer }) => <Peer id={peer} /> },
         { head: 'In flight', by: ({ inFlight }) => inFlight },
-        { head: 'Share', by: (member) => member.slots, cell: (member) => shareOf(member.slots, slots) },
-        { head: 'Last heartbeat', by: ({ silentMs }) => silentMs, cell: ({ silentMs }) => `${duration(silentMs)} ago` },
+        { head: 'Last heard', by: ({ silentMs }) => silentMs, cell: ({ silentMs }) => `${duration(silentMs)} ago` },
       ]}
     />
   )
 }
 
-function shareOf(held: number, slots = 64): string {
-  return slots === 1 ? (held === 1 ? 'all' : 'standby') : `${Math.round((100 * held) / slots)}%`
-}
-
-const refOf = ({ topic, name, settings: { type, leaseMs, quorum } }: GroupSummary) => ({
-  topic,
-  group: name,
-  options: { type, leaseMs, quorum },
-})
+const refOf = ({ topic, name }: GroupSummary) => ({ topic, group: name, options: {} })
 
 interface DeleteProps {
   name: string
@@ -144,19 +139,24 @@ export function DeleteGroup({ name, from, lag, remove }: DeleteProps) {
 }
 
 function Change({ group }: { group: GroupSummary }) {
-  const { maxReceives, deadLetter } = group.settings
+  const { leaseMs, maxReceives, deadLetter } = group.settings
   const change = async (form: FormData) => {
-    const { options, ...ref } = refOf(group)
-    const wanted = { maxReceives: numberIn(form, 'receives'), deadLetter: textIn(form, 'dead') }
+    const current = { leaseMs, maxReceives, deadLetter }
+    const wanted = changesOf(current, {
+      leaseMs: numberIn(form, 'lease', 1_000),
+      maxReceives: numberIn(form, 'receives'),
+      deadLetter: textIn(form, 'dead'),
+    })
+    const before = Object.fromEntries(Object.entries(current).filter(([name]) => name in wanted))
     // The peer ignores settings that equal the last settings requested through it, even if another peer has changed the
     // group in the meantime. So send the group's current settings first. The new settings then differ from the last
     // request, and take effect.
-    for (const values of [{ maxReceives, deadLetter }, wanted])
-      await post('/v1/group', { ...ref, options: { ...options, ...values } })
+    for (const options of [before, wanted]) await post('/v1/group', { ...refOf(group), options })
     return `The settings of ${group.name} were changed.`
   }
   return (
     <Ask label="Settings…" title={`Settings of ${group.name}`} verb="Save" act={change}>
+      <NumberField label="Lease in seconds" name="lease" value={leaseMs} unit={1_000} min={1} />
       <NumberField label="Delivery limit (0 for no limit)" name="receives" value={maxReceives} max={1_000} />
       <label>
         Dead-letter queue <input name="dead" required defaultValue={deadLetter} />

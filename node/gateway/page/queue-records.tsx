@@ -17,19 +17,8 @@ import { allOf, many, messageOf, when } from './text.ts'
 
 const pageRecords = 50
 
-interface QueueRef {
-  name: string
-  settings: Pick<QueueSummary['settings'], 'type' | 'quorum'>
-}
-
-/**
- * Returns the fields that identify a queue in an API request. `options` contains the queue's current `quorum` and
- * `fifo` settings, so that the request leaves those settings unchanged.
- */
-export const refOf = ({ name, settings }: QueueRef) => ({
-  queue: name,
-  options: { quorum: settings.quorum, fifo: settings.type === 'key-shared' },
-})
+/** Returns the fields that identify a queue in an API request. */
+export const refOf = ({ name }: { name: string }) => ({ queue: name, options: {} })
 
 export function Purge({ queue }: { queue: QueueSummary }) {
   const purge = async () => {
@@ -82,10 +71,7 @@ export function Move({ queue }: { queue: QueueSummary }) {
 export function DeadLetters({ queue, rules }: { queue: QueueSummary; rules: Rules }) {
   const { deadLetter } = queue.settings
   const { dead } = queue
-  const letters = useQueue(deadLetter)?.[0] ?? {
-    name: deadLetter,
-    settings: { type: 'shared' as const, quorum: false },
-  }
+  const letters = useQueue(deadLetter)?.[0] ?? { name: deadLetter }
   const redrive = async () => {
     const { count: moved } = await post<{ count: number }>('/v1/queue/redrive', refOf(queue))
     return `${many(moved, 'dead letter')} redriven to ${queue.name}.`
@@ -128,7 +114,7 @@ const stateColumn: Column<ListedRecord> = {
 }
 
 interface BrowseProps {
-  queue: QueueRef & { records?: number | undefined }
+  queue: { name: string; records?: number | undefined }
   /** The queue whose schema decodes the values, if that is another queue. */
   source?: string
   more?: Column<ListedRecord>[]

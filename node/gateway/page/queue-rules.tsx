@@ -66,8 +66,8 @@ export function deadLetterRouting({ dropDead }: GroupSettings, { deadLetter }: R
 }
 
 function deliveryOf(settings: GroupSettings, rules: Rules): Described {
-  const { visibilityMs, maxReceives, deadLetter, keepInFlight, quorum } = settings
-  const { delayMs, singleActive } = rules
+  const { visibilityMs, maxReceives, deadLetter, keepInFlight } = settings
+  const { delayMs, singleActive, paused } = rules
   return {
     'Declared as': rules.name,
     'Visibility timeout': `An unacknowledged message is redelivered after ${exactDuration(visibilityMs)}.`,
@@ -81,7 +81,7 @@ function deliveryOf(settings: GroupSettings, rules: Rules): Described {
     'Single active consumer': singleActive && 'Only one consumer gets messages, and the others stand by.',
     'Peer failure':
       keepInFlight && 'A message stays in flight for the whole visibility timeout, even if its peer dies.',
-    Quorum: quorum && 'During a network partition, only the majority side delivers messages.',
+    Paused: paused && 'The queue accepts messages, but delivers none.',
   }
 }
 

@@ -1,133 +1,143 @@
-/** The form that changes the settings and the rules of a queue. */
-import type { GroupSettings, QueueSummary } from '../../base/types.ts'
+/** The fields for the settings of a queue. The form that creates a queue and the form that changes it share them. */
+import type { GroupSettings, QueueRulesChange, QueueSummary } from '../../base/types.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Check, changesOf, NumberField, numberIn, SettingsForm, textIn } from './forms.tsx'
-import { refOf } from './queue-records.tsx'
 
 const second = 1_000
 
-export function DeliveryFields({ visibilityMs, maxReceives }: Pick<GroupSettings, 'visibilityMs' | 'maxReceives'>) {
+/** Each number has a label, a unit, its lowest value, and the meaning of an empty field. */
+const numbers = {
+  expiresMs: { label: 'Message TTL in seconds', unit: second, min: 0, empty: 'none' },
+  delayMs: { label: 'Default delay in seconds', unit: second, min: 0, empty: 'none' },
+  backoffMs: { label: 'First back-off in seconds', unit: second, min: 0.001, empty: 'none' },
+  backoffMaxMs: { label: 'Longest back-off in seconds', unit: second, min: 0.001, empty: '900' },
+  maxLength: { label: 'Maximum length in messages', unit: 1, min: 1, empty: 'no limit' },
+  maxBytes: { label: 'Maximum size in bytes', unit: 1, min: 1, empty: 'no limit' },
+  unusedMs: { label: 'Queue TTL in seconds without use', unit: second, min: 0.001, empty: 'none' },
+}
+
+const flags = {
+  dropDead: 'Discard dead letters',
+  keepDropped: 'Treat expired and dropped messages as dead letters',
+  keepInFlight: 'Keep a message in flight even if its peer fails',
+  keepPlace: 'Return a requeued message to its original position',
+  strictPriority: 'Always deliver higher priorities first',
+  ignorePriority: 'Ignore priorities',
+  singleActive: 'Single active consumer',
+  autoDelete: 'Delete the queue when its last consumer leaves',
+  paused: 'Paused: accept messages, but deliver none',
+}
+
+const numberNames = Object.keys(numbers) as (keyof typeof numbers)[]
+const flagNames = Object.keys(flags) as (keyof typeof flags)[]
+
+/** A setting that is off, or that has no value, is null or undefined. */
+type Values = QueueRulesChange
+
+export const newQueue: Values = { visibilityMs: 30_000, maxReceives: 5, overflow: 'drop-head' }
+
+export function DeliveryFields({ visibilityMs, maxReceives }: Values) {
   return (
     <>
       <NumberField
         label="Visibility timeout in seconds"
-        name="visibility"
-        value={visibilityMs}
+        name="visibilityMs"
+        value={visibilityMs ?? undefined}
         unit={second}
         min={0.1}
       />
-      <NumberField label="Delivery limit (0 for no limit)" name="receives" value={maxReceives} max={1_000} />
+      <NumberField
+        label="Delivery limit (0 for no limit)"
+        name="maxReceives"
+        value={maxReceives ?? undefined}
+        max={1_000}
+      />
     </>
   )
 }
 
-export function deliveryIn(form: FormData) {
-  return { visibilityMs: numberIn(form, 'visibility', second), maxReceives: numberIn(form, 'receives') }
-}
-
-export function QueueSettings({ queue, rules }: { queue: QueueSummary; rules: Rules }) {
-  const { settings } = queue
-  const routed = typeof rules.deadLetter === 'object' ? rules.deadLetter : undefined
-  const save = async (form: FormData) => {
-    await saveSettings(queue, form)
-    await saveRules(queue, rules, form)
-    return `The settings of ${queue.name} were changed.`
-  }
+export function OtherFields(values: Values) {
+  const text = (label: string, name: 'deadLetter' | 'deadLetterExchange' | 'deadLetterRoute', empty: string) => (
+    <label>
+      {label} <input name={name} placeholder={empty} defaultValue={values[name] ?? ''} />
+    </label>
+  )
   return (
-    <SettingsForm act={save}>
-      <DeliveryFields {...settings} />
-      <NumberField label="Message TTL in seconds" name="expires" value={rules.expiresMs} unit={second} empty="none" />
-      <NumberField label="Default delay in seconds" name="delay" value={rules.delayMs} unit={second} empty="none" />
-      <NumberField
-        label="Maximum length in messages"
-        name="length"
-        value={settings.maxLength || undefined}
-        min={1}
-        empty="no limit"
-      />
-      <NumberField
-        label="Maximum size in bytes"
-        name="size"
-        value={settings.maxBytes || undefined}
-        min={1}
-        empty="no limit"
-      />
+    <>
+      {numberNames.map((name) => (
+        <NumberField key={name} name={name} value={values[name] ?? undefined} {...numbers[name]} />
+      ))}
       <label>
         When the queue is full
         <select name="overflow">
           <option value="drop-head">drop the oldest message</option>
-          <option value="reject-publish" selected={settings.overflow === 'reject-publish'}>
+          <option value="reject-publish" selected={values.overflow === 'reject-publish'}>
             reject new messages
           </option>
         </select>
       </label>
-      <label>
-        Dead-letter queue
-        <input
-          name="dead"
-          required
-          disabled={routed !== undefined}
-          placeholder="replaced by the exchange"
-          defaultValue={routed === undefined ? settings.deadLetter : ''}
-        />
-      </label>
-      <label>
-        Dead-letter exchange <input name="exchange" placeholder="none" defaultValue={routed?.exchange} />
-      </label>
-      <label>
-        Dead-letter routing key <input name="route" placeholder="that of the message" defaultValue={routed?.route} />
-      </label>
-      <Check name="single" isOn={rules.singleActive}>
-        Single active consumer
-      </Check>
-      <p class="soft wide">
-        Retention and the replication factor are settings of the{' '}
-        <a href={linkTo('topics', queue.name, 'settings')}>topic that stores this queue</a>.
-      </p>
-    </SettingsForm>
+      {text('Dead-letter queue', 'deadLetter', values.deadLetterExchange ? 'replaced by the exchange' : 'QUEUE.dead')}
+      {text('Dead-letter exchange', 'deadLetterExchange', 'none')}
+      {text('Dead-letter routing key', 'deadLetterRoute', 'that of the message')}
+      {flagNames.map((name) => (
+        <Check key={name} name={name} isOn={values[name] === true}>
+          {flags[name]}
+        </Check>
+      ))}
+    </>
   )
 }
 
 /**
- * Saves only the settings that the user has changed. An unchanged value may come from a policy, and saving it would
- * turn it into the queue's own setting.
+ * Returns only the settings that the user has changed. An unchanged value may be a default or come from a policy, and
+ * saving it would turn it into the queue's own setting.
  */
-async function saveSettings(queue: QueueSummary, form: FormData): Promise<void> {
-  const current = { maxLength: 0, maxBytes: 0, overflow: 'drop-head', ...queue.settings }
-  const changes = changesOf(current, {
-    ...deliveryIn(form),
-    maxLength: numberIn(form, 'length') ?? 0,
-    maxBytes: numberIn(form, 'size') ?? 0,
-    overflow: textIn(form, 'overflow'),
-    deadLetter: textIn(form, 'dead') || current.deadLetter,
-  })
-  const before = Object.entries(current).filter(([name]) => name in changes)
-  if (before.length === 0) return
-  const { options, ...ref } = refOf(queue)
-  // A request to `/v1/queue/stats` also applies the settings in `options`. However, the peer ignores those settings if
-  // they equal the last settings that it was sent, even if another peer has changed the queue since then. So send two
-  // requests: first the queue's current values, and then the new values.
-  for (const values of [Object.fromEntries(before), changes])
-    await post('/v1/queue/stats', { ...ref, options: { ...options, ...values } })
+export function changeIn(form: FormData, shown: Values): QueueRulesChange {
+  const wanted: Record<string, unknown> = {
+    visibilityMs: numberIn(form, 'visibilityMs', second),
+    maxReceives: numberIn(form, 'maxReceives'),
+  }
+  for (const name of numberNames) wanted[name] = numberIn(form, name, numbers[name].unit)
+  for (const name of ['overflow', 'deadLetter', 'deadLetterExchange', 'deadLetterRoute'])
+    wanted[name] = textIn(form, name) || null
+  for (const name of flagNames) wanted[name] = form.has(name) || null
+  const before = Object.keys(wanted).map((name) => [name, shown[name as keyof Values] ?? null])
+  return changesOf(Object.fromEntries(before), wanted)
 }
 
-async function saveRules(queue: QueueSummary, rules: Rules, form: FormData): Promise<void> {
+function valuesOf(settings: GroupSettings, rules: Rules): Values {
   const routed = typeof rules.deadLetter === 'object' ? rules.deadLetter : undefined
-  const current = {
-    expiresMs: rules.expiresMs ?? null,
-    delayMs: rules.delayMs ?? null,
-    deadLetterExchange: routed?.exchange ?? null,
+  const all = Object.assign({}, rules, settings)
+  return {
+    ...Object.fromEntries(numberNames.map((name) => [name, all[name]])),
+    ...Object.fromEntries(flagNames.map((name) => [name, all[name] || null])),
+    visibilityMs: settings.visibilityMs,
+    maxReceives: settings.maxReceives,
+    maxLength: settings.maxLength || null,
+    maxBytes: settings.maxBytes || null,
+    overflow: settings.overflow ?? 'drop-head',
+    deadLetter: routed === undefined ? settings.deadLetter : null,
+    deadLetterExchange: routed?.exchange,
     deadLetterRoute: routed?.route || null,
-    singleActive: rules.singleActive || null,
   }
-  const change = changesOf(current, {
-    expiresMs: numberIn(form, 'expires', second),
-    delayMs: numberIn(form, 'delay', second),
-    deadLetterExchange: textIn(form, 'exchange') || null,
-    deadLetterRoute: textIn(form, 'route') || null,
-    singleActive: form.has('single') || null,
-  })
-  if (Object.keys(change).length > 0) await post('/v1/queue/configure', { ...refOf(queue), change })
+}
+
+export function QueueSettings({ queue: { name, settings }, rules }: { queue: QueueSummary; rules: Rules }) {
+  const values = valuesOf(settings, rules)
+  const save = async (form: FormData) => {
+    await post('/v1/queue/configure', { queue: name, options: {}, change: changeIn(form, values) })
+    return `The settings of ${name} were changed.`
+  }
+  return (
+    <SettingsForm act={save}>
+      <DeliveryFields {...values} />
+      <OtherFields {...values} />
+      <p class="soft wide">
+        Retention and the replication factor are settings of the{' '}
+        <a href={linkTo('topics', name, 'settings')}>topic that stores this queue</a>.
+      </p>
+    </SettingsForm>
+  )
 }

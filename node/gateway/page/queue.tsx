@@ -8,7 +8,7 @@ import { ackRate, Chart, useHistory } from './chart.tsx'
 import { Compose, type Content, confirmedBy } from './compose.tsx'
 import { ConsumerTable } from './consumers.tsx'
 import { NumberField, numberIn, textIn } from './forms.tsx'
-import { Empty, Loading, Named, NamedTitle, Tabs } from './parts.tsx'
+import { Empty, Loading, NamedTitle, Tabs } from './parts.tsx'
 import { Browse, DeadLetters, Move, Purge, refOf } from './queue-records.tsx'
 import { QueueRules } from './queue-rules.tsx'
 import { QueueSettings } from './queue-settings.tsx'
@@ -34,10 +34,7 @@ export function Queue({ name }: { name: string }) {
       {queue !== undefined && <Known queue={queue} />}
       {queues !== undefined && queue === undefined && (
         <>
-          <Empty>
-            No client has opened this queue yet. Any messages that were sent to it are in the topic{' '}
-            <Named view="topics" name={name} />.
-          </Empty>
+          <Empty>This queue does not exist.</Empty>
           <IncomingBindings to="queue" name={name} />
         </>
       )}

@@ -3,7 +3,7 @@ import { post } from './api.ts'
 import { ageColumn } from './backlog.tsx'
 import { Ask, Check, NameField, newNameIn } from './forms.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
-import { DeliveryFields, deliveryIn } from './queue-settings.tsx'
+import { changeIn, DeliveryFields, newQueue, OtherFields } from './queue-settings.tsx'
 import { useInventory } from './state.ts'
 import { known, Table } from './table.tsx'
 import { rate } from './text.ts'
@@ -30,7 +30,6 @@ export function Queues() {
               by: ({ storedName }) => storedName,
               cell: ({ storedName }) => <Named view="queues" name={storedName} />,
             },
-            { head: 'Engine', by: ({ engine }) => engine },
             { head: 'Ready', by: ({ ready }) => ready },
             { head: 'In flight', by: ({ inFlight }) => inFlight },
             { head: 'Delayed', by: ({ delayed }) => delayed },
@@ -59,7 +58,7 @@ export function Queues() {
         />
       )}
       {queues?.some(({ ready }) => ready === undefined) && (
-        <Empty>A dash means that no peer that stores the queue has answered.</Empty>
+        <Empty>A dash means that the leader of the queue has not answered.</Empty>
       )}
     </>
   )
@@ -68,16 +67,23 @@ export function Queues() {
 function Create({ existing }: { existing: { name: string }[] | undefined }) {
   const create = async (form: FormData) => {
     const queue = newNameIn(form, existing)
-    // Requesting the statistics of a queue creates the queue.
-    await post('/v1/queue/stats', { queue, options: { fifo: form.has('fifo'), ...deliveryIn(form) } })
+    // A request without a change only reads, so this one always names a setting.
+    const change = { ...changeIn(form, newQueue), fifo: form.has('fifo') }
+    await post('/v1/queue/configure', { queue, options: {}, change })
     goTo('queues', queue)
     return `The queue ${queue} was created.`
   }
   return (
     <Ask label="New queue…" title="New queue" verb="Create" act={create}>
       <NameField />
-      <DeliveryFields visibilityMs={30_000} maxReceives={5} />
+      <DeliveryFields {...newQueue} />
       <Check name="fifo">FIFO: deliver each message group in order (cannot be changed later)</Check>
+      <details>
+        <summary>More settings</summary>
+        <div class="settings">
+          <OtherFields {...newQueue} />
+        </div>
+      </details>
     </Ask>
   )
 }
