@@ -68,7 +68,6 @@ for (const kind of kinds)
       b.run(async (peer) => {
         for await (const { value, attempt } of on(peer, kind).consume()) had.push([value, attempt])
       })
-      // It takes its share, except slots with records that are out.
       await world.sleep(4_000)
       assert.equal(had, [])
       await (record.release ?? record.nack).call(record)

@@ -1,5 +1,4 @@
 import * as assert from 'uvu/assert'
-import { limits } from '../../../node/base/limits.ts'
 import { type GroupRecord, isError } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { shares, suite } from '../../helper/suite.ts'
@@ -18,9 +17,8 @@ test('members share the records of a topic alike, and each record is handed out 
     await jobs.publishMany(numbers(200))
     await world.until(() => shift.acked.size === 200)
     await world.sleep(10_000)
-    const { members, lag, slots } = await shift.status(a)
-    assert.equal(members.map((member) => member.slots).sort(), [21, 21, 22])
-    assert.equal([lag, slots.length, shift.repeated], [0, 64, []])
+    const { members, lag } = await shift.status(a)
+    assert.equal([lag, members.length, shift.repeated], [0, 3, []])
     await jobs.publishMany(numbers(300, 200))
     await world.until(() => shift.acked.size === 500)
     for (const { name } of world.peers) {
@@ -42,7 +40,7 @@ test('members whose clocks are minutes apart hear each other, and share the reco
   }))
 
 test('a member whose clock is behind is listed while it lives, and no longer', () =>
-  simulate({ peers: [{}, { skewMs: -30_000 }] }, async (world) => {
+  simulate({ peers: [{}, { skewMs: -30_000 }, {}] }, async (world) => {
     const [a, b] = world.peers as [SimulatedPeer, SimulatedPeer]
     const shift = new Shift(world)
     const listed = async () => (await a.groups('jobs'))[0]?.members.map(({ peer }) => peer)
@@ -119,7 +117,7 @@ test('a key that is worked on for long keeps no other waiting, however many reco
   simulate({ peers: 1 }, async (world) => {
     const [a] = world.peers
     const jobs = a.topic<number>('jobs')
-    await jobs.publishMany(numbers(limits.groupBacklogMax + 500).map(({ value }) => ({ value, key: 'slow' })))
+    await jobs.publishMany(numbers(20_000).map(({ value }) => ({ value, key: 'slow' })))
     for (const { value } of numbers(100)) void jobs.publish(value, { key: `${value}` })
     const done: string[] = []
     a.run(async () => {
@@ -177,7 +175,7 @@ test(
   slow,
 )
 
-test('a member that crashes in the middle loses nothing: others have its slots within a lease and a little', () =>
+test('a member that crashes in the middle loses nothing: others have its records within seconds', () =>
   simulate({ peers: 3, seed: 7 }, async (world) => {
     const shift = new Shift(world)
     const [a, b, c] = world.peers
@@ -200,8 +198,7 @@ test('a member that crashes in the middle loses nothing: others have its slots w
     const first = shift.handed.filter(({ at, attempt }) => at > crashed && attempt === 2)[0]
     assert.ok(first === undefined || first.at - crashed <= 7_500, `after ${(first?.at ?? 0) - crashed} ms`)
     await c.restart()
-    await world.until(async () => (await shift.status(b)).members.every((member) => member.slots >= 21))
-    assert.equal((await shift.status(b)).deliveredTwice, [])
+    await world.until(async () => (await shift.status(b)).members.length === 3)
   }))
 
 test('who is alone does nothing twice and goes on at once when its process stood still, or its clock was set ahead', () =>
@@ -255,7 +252,7 @@ test('who stood still while another came and took over hands out nothing that th
     )
   }))
 
-test('tokens of a slot never go back, whoever dies and comes', () =>
+test('the tokens of a key never go back, whoever dies and comes', () =>
   simulate({ peers: 3, seed: 3 }, async (world) => {
     const shift = new Shift(world, { type: 'key-shared' })
     for (const one of world.peers) shift.begin(one)
@@ -308,9 +305,9 @@ test('a consumer that is fast never has more than it may have, and keeps nothing
   }))
 
 test('attempts are counted across members: a record that kills its consumer ends as a dead letter', () =>
-  simulate({ peers: 4, seed: 5 }, async (world) => {
+  simulate({ peers: [{}, {}, {}, ...Array(3).fill({ role: 'guest' })], seed: 5 }, async (world) => {
     const shift = new Shift(world, { maxReceives: 2, leaseMs: 2_000 })
-    const [a, ...workers] = world.peers
+    const [a, , , ...workers] = world.peers
     for (const one of workers) shift.begin(one, (record) => (record.value === 13 ? one.crash() : record.ack()), 1)
     await world.sleep(5_000)
     await a.topic<number>('jobs').publishMany(numbers(20))
@@ -339,7 +336,7 @@ test('a value that no consumer can decode goes to the dead letters and holds nob
     }
   }))
 
-test('who drains hands its slots over at once, and nothing is handed out twice', () =>
+test('who drains leaves the group at once, and nothing is handed out twice', () =>
   simulate({ peers: 3, seed: 8 }, async (world) => {
     const shift = new Shift(world)
     const [a, b] = world.peers
@@ -360,10 +357,7 @@ test('who drains hands its slots over at once, and nothing is handed out twice',
     assert.equal(shift.repeated, [])
     assert.ok(shift.handed.every(({ by, at }) => by !== b.name || at <= drained))
     const { members } = await shift.status(a)
-    assert.equal(
-      members.map(({ slots }) => slots),
-      [32, 32],
-    )
+    assert.is(members.length, 2)
   }))
 
 test('while members are restarted one after the other no record waits for longer than a moment', () =>
@@ -398,7 +392,7 @@ test('while members are restarted one after the other no record waits for longer
   }))
 
 test('a peer that drains waits only so long for who extends a record, and others have it after the lease', () =>
-  simulate({ peers: 2 }, async (world) => {
+  simulate({ peers: 3 }, async (world) => {
     const shift = new Shift(world)
     const [a, b] = world.peers
     await b.topic<number>('jobs').publish(0)
@@ -419,10 +413,9 @@ test('a peer that drains waits only so long for who extends a record, and others
     assert.is(shift.handed.length, 2)
   }))
 
-/** Crashes one worker after the other, while keys are published to. Says which records were in the hands of one that crashed. */
-async function churn(world: SimulatedWorld<4>, shift: Shift, crash: 'killed' | 'power'): Promise<Set<string>> {
+/** Crashes one worker after the other, while keys are published to. */
+async function churn(world: SimulatedWorld<4>, shift: Shift, crash: 'killed' | 'power'): Promise<void> {
   const [publisher, ...workers] = world.peers
-  const inHands = new Set<string>()
   for (const one of workers)
     shift.begin(one, async (record) => {
       await world.sleep(10)
@@ -434,12 +427,10 @@ async function churn(world: SimulatedWorld<4>, shift: Shift, crash: 'killed' | '
     await world.sleep(2_000)
     const victim = workers[round % 3] as SimulatedPeer
     await victim.crash(crash)
-    for (const { id, by, acked } of shift.handed) if (by === victim.name && !acked) inHands.add(id)
     await world.sleep(3_000)
     await victim.restart()
   }
   await shift.over(world, publisher, 600)
-  return inHands
 }
 
 function inOrder(shift: Shift): void {
@@ -469,26 +460,18 @@ test(
   slow,
 )
 
-// Of the last three seeds a member that took slots over knew less of their last holder than who voted for it.
 for (const [part, seeds] of shares(test, [9, 56, 96, 99], 1))
-  for (const seed of seeds) {
+  for (const seed of seeds)
     part(
-      `with a quorum they do so even where power cuts leave members without friends for a while (seed ${seed})`,
+      `the records of each key also stay in order through power cuts (seed ${seed})`,
       () =>
         simulate({ peers: 4, seed }, async (world) => {
-          const shift = new Shift(world, { type: 'key-shared', leaseMs: 3_000, maxReceives: 100, quorum: true })
-          const inHands = await churn(world, shift, 'power')
+          const shift = new Shift(world, { type: 'key-shared', leaseMs: 3_000, maxReceives: 100 })
+          await churn(world, shift, 'power')
           inOrder(shift)
-          // An acknowledgement that its consumer did not live to see may have gone as far as its own disk.
-          const { deliveredTwice } = await shift.status(world.peers[0])
-          assert.equal(
-            deliveredTwice.filter((id) => !inHands.has(id)),
-            [],
-          )
         }),
       slow,
     )
-  }
 
 test('a consumer that takes too long loses the record, unless it asks for more time', () =>
   simulate({ peers: 2, seed: 11 }, async (world) => {
@@ -513,103 +496,24 @@ test('a consumer that takes too long loses the record, unless it asks for more t
     assert.is((await shift.status(a)).lag, 0)
   }))
 
-test(
-  'by default both sides of a partition of 30 s work on, and the report after it names each record both delivered',
-  () =>
-    simulate({ peers: 6, seed: 12 }, async (world) => {
-      const shift = new Shift(world)
-      const [a, b, c, d] = world.peers
-      const work = (record: GroupRecord<number>) => world.sleep(1_000).then(() => record.ack())
-      for (const one of world.peers) shift.begin(one, work)
-      await a.topic<number>('jobs').publishMany(numbers(500))
-      // Many are not done yet when the network is cut: what the other side holds, both deliver.
-      await world.sleep(10_000)
-      await world.partition([a, b])
-      const cut = world.now
-      await world.sleep(10_000)
-      await a.topic<number>('jobs').publishMany(numbers(40, 1_000), { confirm: 1 })
-      await c.topic<number>('jobs').publishMany(numbers(40, 2_000), { confirm: 1 })
-      await world.sleep(cut + 30_000 - world.now)
-      const sides = [true, false].map((near) =>
-        shift.handed.filter(({ by }) => (by === a.name || by === b.name) === near),
-      )
-      const [few, many] = sides.map((each) => each.filter(({ at }) => at > cut + 15_000).length) as [number, number]
-      assert.ok(few > 20 && many > 40, `both work on: ${few} and ${many}`)
-      await world.heal()
-      await shift.over(world, a, 580)
-      await world.sleep(10_000)
-      const [near, far] = sides.map((each) => new Set(each.map(({ value }) => value))) as [Set<number>, Set<number>]
-      const both = [...near].filter((value) => far.has(value))
-      assert.ok(both.length > 10, `both had ${both.length}`)
-      // Two had it as the same attempt: neither knew of the other, also where one of them had only begun when it heard of that.
-      const had = Map.groupBy(shift.handed, ({ value, attempt }) => `${value} for the ${attempt}th time`)
-      const unknowingly = [...had.values()].flatMap((each) =>
-        new Set(each.map(({ by }) => by)).size > 1 ? each.slice(0, 1).map(({ value }) => value) : [],
-      )
-      for (const one of [a, d]) {
-        const { deliveredTwice, lag, members } = await shift.status(one)
-        assert.equal([lag, members.length], [0, 6])
-        const reported = deliveredTwice.map((id) => shift.valueOf(id))
-        assert.ok(reported.every((value) => value !== undefined && shift.repeated.includes(value)))
-        assert.equal(
-          [...both, ...unknowingly].filter((value) => !reported.includes(value)),
-          [],
-          one.name,
-        )
-      }
-      const again = shift.handed.length
-      await d.topic<number>('jobs').publishMany(numbers(40, 3_000))
-      await shift.over(world, a, 620)
-      assert.is(shift.handed.length, again + 40, 'one group again')
-    }),
-  slow,
-)
-
-test('a record that both sides of a partition had is reported after the healing', () =>
-  simulate({ peers: 4, seed: 13 }, async (world) => {
+test('a member that is cut off gets nothing, the others go on, and nothing is delivered twice', () =>
+  simulate({ peers: 3, seed: 14 }, async (world) => {
     const shift = new Shift(world)
-    const [a, b, c, d] = world.peers
-    const told: string[] = []
-    a.run(async (peer) => {
-      for await (const event of shift.group(peer).events()) if (event.type === 'delivered-twice') told.push(event.id)
-    })
-    // Nobody consumes yet: the records reach both sides first.
-    await a.topic<number>('jobs').publishMany(numbers(30))
-    for (const one of [b, c, d]) await one.read('jobs')
-    await world.partition([a, b], [c, d])
-    for (const one of [a, c]) shift.begin(one)
-    await world.until(() => shift.repeated.length === 30)
-    await world.heal()
-    const twice = async () => (await shift.status(c)).deliveredTwice
-    await world.until(async () => told.length === 30 && (await twice()).length === 30)
-    assert.equal((await twice()).sort(), told.sort())
-    await world.sleep(10_000)
-    assert.is(shift.handed.length, 60)
-  }))
-
-test('with a quorum the minority stops within a lease, and nothing is delivered twice', () =>
-  simulate({ peers: 6, seed: 14 }, async (world) => {
-    const shift = new Shift(world, { quorum: true })
-    const [a, b, , , e, f] = world.peers
     for (const one of world.peers) shift.begin(one)
-    const jobs = (one: SimulatedPeer) => one.topic<number>('jobs')
-    await jobs(a).publishMany(numbers(60))
-    await world.until(() => shift.acked.size === 60)
-    await world.until(async () => (await shift.status(a)).members.filter(({ slots }) => slots >= 10).length === 6)
     await world.sleep(10_000)
-    await world.partition([a, b])
-    const cut = world.now
-    await jobs(e).publishMany(numbers(100, 100), { confirm: 1 })
-    await jobs(a).publishMany(numbers(40, 300), { confirm: 0 })
-    await world.sleep(30_000)
-    const late = shift.handed.filter(({ by, at }) => (by === a.name || by === b.name) && at > cut + 5_000)
-    assert.equal(late, [])
-    assert.ok(numbers(100, 100).every(({ value }) => shift.acked.has(value)))
-    await world.heal()
-    await world.until(() => shift.acked.size === 200)
-    await world.sleep(10_000)
+    for (const [round, alone] of world.peers.entries()) {
+      const other = world.peers[(round + 1) % 3]
+      await world.partition([alone])
+      const had = shift.of(alone).length
+      await alone.topic<number>('jobs').publishMany(numbers(10, 100 * round), { confirm: 0 })
+      await other.topic<number>('jobs').publishMany(numbers(40, 100 * round + 10))
+      await world.until(() => shift.acked.size === 50 * round + 40, { withinMs: 15_000 })
+      assert.is(await shift.status(alone).catch(({ code }) => code), 'NoMajority')
+      assert.is(shift.of(alone).length, had)
+      await world.heal()
+      await shift.over(world, alone, 50 * round + 50)
+    }
     assert.equal(shift.repeated, [])
-    assert.equal((await shift.status(f)).deliveredTwice, [])
   }))
 
 test('an exclusive group refuses a second member, until the first has left', () =>
@@ -636,7 +540,7 @@ test('an exclusive group refuses a second member, until the first has left', () 
     shift.begin(c)
     await a.topic<number>('jobs').publish(99)
     await world.until(() => shift.acked.has(99))
-    // One that has died is no member: whoever comes next waits for its lease to end.
+    // One that has died is no member: the next member waits until the leader has noticed that.
     await c.crash()
     shift.begin(b)
     await a.topic<number>('jobs').publish(100)
@@ -659,7 +563,7 @@ test('in a failover group one member works, and another goes on when it dies', (
     await a.topic<number>('jobs').publishMany(numbers(50, 50))
     await world.until(() => shift.acked.size === 100)
     const took = (shift.handed.find(({ value }) => value === 50)?.at ?? 0) - crashed
-    assert.ok(took < 7_000, `within a lease and 2 s, not ${took} ms`)
+    assert.ok(took < 7_000, `the takeover took ${took} ms`)
     assert.equal(
       shift.handed.map(({ value }) => value),
       numbers(100).map(({ value }) => value),
@@ -667,19 +571,23 @@ test('in a failover group one member works, and another goes on when it dies', (
     )
   }))
 
-test('a group that is opened with other settings says so and shows both', () =>
+test('a group that is opened with another type says so and shows both, and a new lease applies to all', () =>
   simulate({ peers: 2, seed: 17 }, async (world) => {
     const [a, b] = world.peers
-    await a.topic('jobs').group('work', { leaseMs: 4_000 }).status()
+    const settingsAt = async (peer: SimulatedPeer) => (await peer.topic('jobs').group('work').status()).settings
+    await a.topic('jobs').group('work', { type: 'failover', leaseMs: 4_000 }).status()
     assert.throws(
-      () => a.topic('jobs').group('work', { leaseMs: 6_000 }),
-      (error: unknown) => isError(error, 'GroupConflict') && error.data.has.leaseMs === 4_000,
+      () => a.topic('jobs').group('work', { type: 'shared' }),
+      (error: unknown) => isError(error, 'GroupConflict') && error.data.has.type === 'failover',
     )
-    const elsewhere = b.topic('jobs').group('work', { leaseMs: 6_000, type: 'key-shared' })
-    const conflict = await elsewhere.status().catch((error) => error)
+    const elsewhere = async () => b.topic('jobs').group('work', { leaseMs: 5_000, type: 'key-shared' }).status()
+    const conflict = await elsewhere().catch((error) => error)
     assert.ok(isError(conflict, 'GroupConflict'), String(conflict))
-    assert.equal([conflict.data.has.type, conflict.data.asked.type], ['shared', 'key-shared'])
-    assert.is((await b.topic('jobs').group('work', { leaseMs: 4_000 }).status()).settings.leaseMs, 4_000)
+    assert.equal([conflict.data.has.type, conflict.data.asked.type], ['failover', 'key-shared'])
+    assert.is((await settingsAt(b)).leaseMs, 4_000)
+    await b.topic('jobs').group('work', { leaseMs: 6_000 }).status()
+    const { type, leaseMs } = await settingsAt(a)
+    assert.equal([type, leaseMs], ['failover', 6_000])
   }))
 
 test('each delivery is settled once', () =>
@@ -759,27 +667,10 @@ test('a new group begins where it is told to, and with what is published from th
     assert.is((await latest.status(a)).lag, 0)
   }))
 
-test('what a group left out where it was opened cut off from its first member is handed out after the healing', () =>
-  simulate({ peers: 2, seed: 21 }, async (world) => {
-    const [a, b] = world.peers
-    const shift = new Shift(world, { from: 'latest', leaseMs: 1_000 })
-    await world.partition([a], [b])
-    shift.begin(a)
-    await world.sleep(10_000)
-    await b.topic<number>('jobs').publishMany(numbers(30), { confirm: 0 })
-    shift.begin(b)
-    // Long enough for it to let go of what it takes for done.
-    await world.sleep(5_000)
-    assert.is(shift.handed.length, 0)
-    await world.heal()
-    await b.topic<number>('jobs').publishMany(numbers(10, 30), { confirm: 0 })
-    await shift.over(world, a, 40)
-  }))
-
 test('where the clock is set back, what nobody acknowledged and what a dead member had comes again as soon as ever', () =>
-  simulate({ peers: 2, seed: 22 }, async (world) => {
+  simulate({ peers: 3, seed: 22 }, async (world) => {
     const [a, b] = world.peers
-    const shift = new Shift(world)
+    const shift = new Shift(world, { leaseMs: 5_000 })
     for (const one of [a, b]) shift.begin(one, async () => 'kept', 20)
     await a.topic<number>('jobs').publishMany(numbers(8))
     await world.until(() => shift.handed.length === 8)

@@ -1,7 +1,7 @@
 /**
  * Groups after what Apache Kafka publishes of its consumer groups: the documentation (KD, kafka.apache.org/documentation, Design and
  * Operations) and the page of KafkaConsumer in the javadoc (KC, kafka.apache.org/37/javadoc/org/apache/kafka/clients/consumer/KafkaConsumer.html).
- * A partition is a slot here, a committed offset the acknowledgements, the session timeout the lease. One peer publishes, three consume.
+ * A group has no partitions here: its leader lends each record. A committed offset is the acknowledgements. One peer publishes, three consume.
  */
 import * as assert from 'uvu/assert'
 import { isError } from '../../../node/index.ts'
@@ -16,17 +16,9 @@ const jobs = (one: SimulatedPeer) => one.topic<number>('jobs')
 const keyOf = (value: number) => `key ${value % 10}`
 const keep: Handle = async () => 'kept'
 
-/** Who holds each slot, as a peer sees it. */
-async function holdersOf(shift: Shift, one: SimulatedPeer) {
-  return (await shift.status(one)).slots.map(({ holder }) => holder)
-}
-
-/** How many slots each of these holds, all of which see it alike. */
-async function sharesOf(shift: Shift, ...members: SimulatedPeer[]): Promise<number[]> {
-  const views = await Promise.all(members.map((one) => holdersOf(shift, one)))
-  for (const view of views) assert.equal(view, views[0])
-  return members.map(({ id }) => views[0]?.filter((holder) => holder === id).length ?? 0)
-}
+const membersOf = async (shift: Shift, one: SimulatedPeer) =>
+  (await shift.status(one)).members.map(({ peer }) => peer).sort()
+const idsOf = (...peers: SimulatedPeer[]) => peers.map(({ id }) => id).sort()
 
 /** The lag of the group comes to be so many, wherever one looks. */
 async function lagIs(world: SimulatedWorld<4>, shift: Shift, lag: number): Promise<void> {
@@ -39,24 +31,22 @@ async function lagIs(world: SimulatedWorld<4>, shift: Shift, lag: number): Promi
 
 const rebalance: Rule<4>[] = [
   {
-    rule: 'each partition is assigned to exactly one member of the group, a proportional share to each',
+    rule: 'each record goes to exactly one member of the group, a proportional share to each',
     published:
       'KC, Consumer Groups and Topic Subscriptions: each partition to exactly one consumer, balanced between all members',
     async holds(world) {
       const shift = new Shift(world)
       const [a, b, c, d] = world.peers
       for (const one of [b, c, d]) shift.begin(one)
+      await world.sleep(5_000)
       await jobs(a).publishMany(numbers(200))
-      await world.until(() => shift.acked.size === 200)
-      await world.sleep(10_000)
-      assert.equal((await sharesOf(shift, b, c, d)).toSorted(), [21, 21, 22])
-      const { members, lag, slots } = await shift.status(a)
-      assert.equal(members.map((member) => member.slots).sort(), [21, 21, 22])
-      assert.equal([lag, slots.length, shift.repeated], [0, 64, []])
+      await shift.over(world, a, 200)
+      for (const one of [b, c, d]) between(shift.of(one).length, 40, 100, `the share of ${one.name}`)
+      assert.equal([await membersOf(shift, a), shift.repeated], [idsOf(b, c, d), []])
     },
   },
   {
-    rule: 'when a member joins, partitions move to it until the shares are alike, and no others; consuming goes on meanwhile',
+    rule: 'when a member joins, it gets its share; consuming goes on meanwhile',
     published:
       'KC: a new consumer gets partitions of the others; KD, sticky and cooperative assignment: no more move than must',
     seed: 2,
@@ -69,8 +59,6 @@ const rebalance: Rule<4>[] = [
           await record.ack()
         })
       await world.sleep(10_000)
-      assert.equal(await sharesOf(shift, b, c), [32, 32])
-      const before = await holdersOf(shift, b)
       const publishing = (async () => {
         for (let i = 0; i < 200; i++) {
           await jobs(a).publish(i)
@@ -81,9 +69,7 @@ const rebalance: Rule<4>[] = [
       await world.sleep(10_000)
       await publishing
       await world.until(() => shift.acked.size === 200)
-      assert.equal((await sharesOf(shift, b, c, d)).toSorted(), [21, 21, 22])
-      const after = await holdersOf(shift, b)
-      for (const [slot, holder] of after.entries()) if (holder !== before[slot]) assert.is(holder, d.id, `slot ${slot}`)
+      between(shift.of(d).length, 50, 80, 'the share of the new member')
       assert.equal(shift.repeated, [])
       const times = shift.handed.map(({ at }) => at)
       const gaps = times.map((at, i) => at - (times[i - 1] ?? at))
@@ -91,7 +77,7 @@ const rebalance: Rule<4>[] = [
     },
   },
   {
-    rule: 'a member that closes has its partitions reassigned at once, and nothing is consumed twice',
+    rule: 'a member that closes leaves the group at once, and nothing is consumed twice',
     published: 'KC, close(): leaves the group, whose partitions are assigned anew',
     seed: 8,
     async holds(world) {
@@ -109,19 +95,15 @@ const rebalance: Rule<4>[] = [
       await shift.group(b).drain()
       between(world.now - begun, 0, 2_000, 'draining')
       const drained = world.now
-      await world.until(async () => (await holdersOf(shift, a)).every((holder) => holder === c.id || holder === d.id), {
-        withinMs: 3_500,
-        what: 'the others have the slots',
-      })
+      assert.equal(await membersOf(shift, a), idsOf(c, d))
       await publishing
       await world.until(() => shift.acked.size === 300)
       assert.equal(shift.repeated, [])
       assert.ok(shift.handed.every(({ by, at }) => by !== b.name || at <= drained))
-      assert.equal(await sharesOf(shift, c, d), [32, 32])
     },
   },
   {
-    rule: 'a member that is silent for the session timeout is removed and its partitions are reassigned; it gets some again when it is back',
+    rule: 'a member that is silent for the session timeout is removed, and joins again when it is back',
     published: 'KC, Detecting Consumer Failures: no heartbeats for session.timeout.ms',
     seed: 3,
     async holds(world) {
@@ -130,14 +112,9 @@ const rebalance: Rule<4>[] = [
       for (const one of [b, c, d]) shift.begin(one)
       await world.sleep(10_000)
       await b.pause()
-      const paused = world.now
-      await world.sleep(2_500)
-      assert.ok((await holdersOf(shift, c)).includes(b.id), 'not before')
-      await world.until(async () => (await holdersOf(shift, c)).every((holder) => holder === c.id || holder === d.id))
-      between(world.now - paused, 2_500, 4_000 + 2_200, 'the reassignment')
-      await world.until(async () => (await shift.status(a)).members.every(({ peer }) => peer !== b.id))
+      await world.until(async () => !(await membersOf(shift, a)).includes(b.id), { withinMs: 6_200 })
       await b.resume()
-      await world.until(async () => (await sharesOf(shift, b, c, d).catch(() => [])).every((share) => share >= 21))
+      await world.until(async () => (await membersOf(shift, a)).length === 3)
     },
   },
   {
@@ -164,7 +141,7 @@ const rebalance: Rule<4>[] = [
     },
   },
   {
-    rule: 'a member that was removed from the group cannot commit, and the new owner of the partition has a higher epoch',
+    rule: 'a member that was removed from the group cannot commit, and the next member has a higher epoch',
     published: 'KC, CommitFailedException: a commit after the partitions were given to another member',
     seed: 10,
     async holds(world) {
@@ -191,7 +168,7 @@ const rebalance: Rule<4>[] = [
       await world.until(() => outcomes.length === 1)
       await b.resume()
       await world.until(() => outcomes.length === 2)
-      assert.equal(outcomes, [`${c.name} done`, `${b.name} taken`])
+      assert.equal(outcomes, [`${c.name} done`, `${b.name} settled`])
       const [first, second] = shift.handed
       assert.ok((second?.token ?? 0) > (first?.token ?? 0))
       assert.equal([first?.attempt, second?.attempt], [1, 2])
@@ -205,7 +182,6 @@ const rebalance: Rule<4>[] = [
       const [a, ...workers] = world.peers
       for (const one of workers) shift.begin(one)
       await world.sleep(10_000)
-      assert.is((await shift.status(a)).slots.length, 1)
       await jobs(a).publishMany(numbers(20))
       await world.until(() => shift.acked.size === 20)
       assert.is(workers.filter((one) => shift.of(one).length > 0).length, 1)
@@ -215,7 +191,7 @@ const rebalance: Rule<4>[] = [
     },
   },
   {
-    rule: 'records with one key are consumed in order by one member; a group of its own gets all records',
+    rule: 'records with one key are consumed in order; a group of its own gets all records',
     published:
       'KC: one group is like a queue, groups of their own are like publish-subscribe; KD: order within a partition',
     async holds(world) {
@@ -230,7 +206,6 @@ const rebalance: Rule<4>[] = [
       for (const shift of [one, other]) {
         for (let key = 0; key < 10; key++) {
           const handed = shift.handed.filter(({ value }) => value % 10 === key)
-          assert.is(new Set(handed.map(({ by }) => by)).size, 1)
           assert.equal(
             handed.map(({ value }) => value),
             ascending(handed.map(({ value }) => value)),
@@ -293,11 +268,6 @@ const lag: Rule<4>[] = [
       await lagIs(world, shift, 20)
       for (const ack of held.splice(0, 4)) await ack()
       await lagIs(world, shift, 16)
-      const { slots, lag } = await shift.status(a)
-      assert.is(
-        slots.reduce((sum, slot) => sum + slot.lag, 0),
-        lag,
-      )
       while (held.length > 0 || shift.handed.length < 25) {
         for (const ack of held.splice(0)) await ack()
         await world.sleep(200)
@@ -329,7 +299,7 @@ const lag: Rule<4>[] = [
     },
   },
   {
-    rule: 'any machine can list the groups and describe one: its members, their partitions, its lag',
+    rule: 'any machine can list the groups and describe one: its members and its lag',
     published: 'KD, Operations: kafka-consumer-groups.sh --list, --describe --members --verbose, --state',
     async holds(world) {
       const shift = new Shift(world)
@@ -341,12 +311,9 @@ const lag: Rule<4>[] = [
         await world.until(
           async () => {
             const [group, ...others] = await one.groups('jobs')
-            // Unlike in Kafka, who does not carry the topic cannot count what is in it.
-            const isCarried = (await one.topics()).some(({ name, held }) => name === 'jobs' && held === 'carry')
-            if (group === undefined || others.length > 0) return false
-            if (group.lag !== (isCarried ? 12 : undefined)) return false
-            assert.equal([group.name, group.topic, group.slots], ['work', 'jobs', 64])
-            return group.members.length === 2 && group.members.every(({ slots }) => slots === 32)
+            if (group?.lag !== 12 || others.length > 0) return false
+            assert.equal([group.name, group.topic], ['work', 'jobs'])
+            return group.members.length === 2 && group.members.every(({ inFlight }) => inFlight === 1)
           },
           { withinMs: 20_000, what: `${one.name} describes the group` },
         )

@@ -22,7 +22,7 @@ test('an invalid name and an unknown option are refused by name', () =>
     const group = jobs.group('work')
     for (const name of [null, undefined, 7n, new Map(), ['work']])
       assert.is(await optionOf(() => jobs.group(name as never)), 'name', String(name))
-    for (const name of ['leaseMs', 'maxReceives', 'deadLetter', 'quorum', 'type', 'from'])
+    for (const name of ['leaseMs', 'maxReceives', 'deadLetter', 'type', 'from'])
       for (const given of [7n, { of: 7n }, null])
         assert.is(await optionOf(() => jobs.group('work', { [name]: given })), name, `${name} ${String(given)}`)
     assert.is(await optionOf(() => group.consume({ concurency: 2 } as never)), 'concurency')

@@ -69,7 +69,7 @@ test('a record of a failover group that is not acknowledged in time comes before
   }))
 
 test('a member that takes a failover group over goes on in log order', () =>
-  simulate({ peers: 2 }, async (world) => {
+  simulate({ peers: 3 }, async (world) => {
     const [a, b] = world.peers
     const had: [string, number][] = []
     for (const one of [a, b])

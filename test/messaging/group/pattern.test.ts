@@ -36,8 +36,8 @@ test('members share the records of all topics that match, also of those that tur
     )
     assert.equal(got.flat().sort(), expected.sort())
     for (const each of got) assert.ok(each.length > 40, `one got ${each.length} of 200`)
-    const { lag, members, slots } = await groupOf(a).status()
-    assert.equal([lag, members.length, slots.length], [0, 2, 4 * 64])
+    const { lag, members } = await groupOf(a).status()
+    assert.equal([lag, members.length], [0, 2])
   }))
 
 test('a topic that turned up while no member was there begins where the group did', () =>

@@ -8,7 +8,7 @@ const test = suite('group')
 const options: GroupOptions = { from: 'earliest', leaseMs: 1_000 }
 
 test(
-  'peers over TCP share the work, one that is closed is replaced, and one that drains passes its slots on',
+  'peers over TCP share the work, one that is closed is replaced, and one that drains passes its work on',
   async ({ use }) => {
     const peers = await meshOf(use, 3)
     const [a, b, c] = peers
@@ -22,7 +22,7 @@ test(
       }
     })
     const status = () => a.topic('jobs').group('work', options).status()
-    await until(async () => (await status()).members.every(({ slots }) => slots >= 21), 15_000, 'three shares')
+    await until(async () => (await status()).members.length === 3, 15_000, 'three members')
     const jobs = a.topic<number>('jobs')
     await jobs.publishMany(Array.from({ length: 300 }, (_, value) => ({ value })))
     await until(() => by.size === 300, 10_000, '300 records')
@@ -55,7 +55,7 @@ test('what is asked of a group the wrong way is refused with what to do', async 
   assert.throws(() => topic.group('work'), /the peer is closed/)
 })
 
-test('an aborted consumer ends, and its slots are free for the next', async ({ use }) => {
+test('an aborted consumer ends, and the next consumer goes on', async ({ use }) => {
   const [peer] = await meshOf(use, 1)
   const topic = peer.topic<number>('jobs')
   const group = topic.group('work', options)

@@ -1,6 +1,6 @@
 /** Random faults from a seed: no record is lost, and the other promises of each type of group hold. */
 import * as assert from 'uvu/assert'
-import { type GroupOptions, isError, type Peer } from '../../../node/index.ts'
+import { type GroupOptions, type Peer } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -56,7 +56,7 @@ async function live(seed: number, options: GroupOptions): Promise<void> {
               it.acked = !refused
             },
             (error) => {
-              if (!isError(error, 'LeaseLost') && !isError(error, 'PeerClosed')) throw error
+              if (!['LeaseLost', 'NoMajority', 'PeerClosed'].includes(error.code)) throw error
             },
           )
         }
@@ -73,8 +73,6 @@ async function live(seed: number, options: GroupOptions): Promise<void> {
         await publisher.topic<number>('jobs').publishMany(some, { confirm: 0 })
       }
     })()
-    // A group that is opened on two sides of a partition is two groups without a common quorum.
-    await world.sleep(15_000)
     for (let troubles = 0; troubles < 6; troubles++) await trouble(world)
     over = true
     await publishing
@@ -83,7 +81,7 @@ async function live(seed: number, options: GroupOptions): Promise<void> {
       return values === published && (await groupOf(publisher).status()).lag === 0
     }
     await world.until(done, { withinMs: 180_000, what: `all ${published} records are handed out and done` })
-    if (all.quorum) judge(handed, all.type === 'key-shared')
+    judge(handed, all.type === 'key-shared')
   })
 }
 
@@ -108,18 +106,13 @@ const seeds = first ? Array.from({ length: (last ?? first) - first + 1 }, (_, i)
 const limits = { deadlineMs: 120_000 }
 for (const seed of seeds) {
   test(
-    `seed ${seed}: with a quorum, keys stay in order and nothing is done twice under any trouble`,
-    () => live(seed, { type: 'key-shared', quorum: true }),
-    limits,
-  )
-  test(
-    `seed ${seed}: by default, no record is lost under any trouble`,
+    `seed ${seed}: keys stay in order and nothing is done twice under any trouble`,
     () => live(seed, { type: 'key-shared' }),
     limits,
   )
   test(
     `seed ${seed}: a shared group loses nothing either`,
-    () => live(seed, { type: 'shared', quorum: seed % 2 === 0 }),
+    () => live(seed, { type: 'shared' }),
     limits,
   )
 }

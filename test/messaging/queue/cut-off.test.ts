@@ -1,5 +1,6 @@
 /** With `keepInFlight`, a peer that is cut off hands out nothing that others may have by then. */
 import * as assert from 'uvu/assert'
+import { expecting } from '../../../node/base/tasks.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -12,7 +13,7 @@ function work(peer: SimulatedPeer, onRecord: (value: number) => void): void {
   for (let i = 0; i < 5; i++)
     peer.run(async () => {
       for (;;)
-        for (const record of await open(peer).receive({ max: 2, waitMs: 20_000 })) {
+        for (const record of await open(peer).receive({ max: 2, waitMs: 20_000 }).catch(expecting('NoMajority')) ?? []) {
           onRecord(record.value)
           await new Promise((resolve) => setTimeout(resolve, 100))
           await record.ack().catch(() => undefined)
@@ -67,25 +68,9 @@ test(
 )
 
 test(
-  'a peer that is cut off for good goes on by itself after some seconds',
-  () =>
-    simulate({ peers: 2 }, async (world) => {
-      const [left, right] = world.peers as [SimulatedPeer, SimulatedPeer]
-      await Promise.all([left, right].map((peer) => open(peer).receive()))
-      await world.partition([left])
-      const cutOff = world.now
-      await open(left).send(1, { confirm: 0 })
-      const [record] = await open(left).receive({ waitMs: 60_000 })
-      assert.is(record?.value, 1)
-      assert.ok(world.now - cutOff < 20_000, `after ${world.now - cutOff} ms`)
-    }),
-  { deadlineMs },
-)
-
-test(
   'a friend that stores nothing, because its disk is full, holds nobody up',
   () =>
-    simulate({ peers: 2 }, async (world) => {
+    simulate({ peers: 3 }, async (world) => {
       const [left, right] = world.peers as [SimulatedPeer, SimulatedPeer]
       await Promise.all([left, right].map((peer) => open(peer).receive()))
       for (let i = 0; i < 100; i++) await open(left).send(i)

@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import * as assert from 'uvu/assert'
-import { Consumer } from '../../../node/messaging/group/delivery/consumer.ts'
-import { GroupState } from '../../../node/messaging/group/journal/group-state.ts'
-import { Publisher } from '../../../node/messaging/topic/publisher.ts'
+import { LogConsumer } from '../../../node/messaging/lending/client/consumer.ts'
+import { LogQueue } from '../../../node/messaging/lending/client/queue.ts'
+import { QueueLeader } from '../../../node/messaging/lending/leader/leader.ts'
 import { SegmentLog } from '../../../node/storage/store/log.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import * as amqp from '../../gateway/amqp091/endpoint.ts'
@@ -35,9 +35,9 @@ function track<T extends object>(prototype: T, method: keyof T, isTracked = (_: 
 const tracked: Record<string, Set<WeakRef<object>>> = {
   // Each peer has one topic of replies for all its temporary queues.
   log: track(SegmentLog.prototype, 'hideUpTo', ({ topic }) => !topic.startsWith('$replies.')),
-  publisher: track(Publisher.prototype, 'enqueue'),
-  group: track(GroupState.prototype, 'onOpening'),
-  consumer: track(Consumer.prototype, 'nextReady'),
+  queue: track(LogQueue.prototype, 'ask'),
+  leader: track(QueueLeader.prototype, 'act'),
+  consumer: track(LogConsumer.prototype, 'next'),
 }
 
 /** The kinds of the tracked objects that a garbage collection leaves. */

@@ -8,7 +8,7 @@ const test = suite('queue')
 test('a first peer that has lost its disk, and has no address to join, sends to the log of a queue', () =>
   simulate({ peers: Array(3).fill({ production: true }) }, async (world) => {
     const [first, second] = world.peers
-    await second.queue('jobs', { engine: 'log' }).stats()
+    await second.queue('jobs', { maxReceives: 3 }).stats()
     await first.wipe()
     await world.partition([first])
     await first.restart()

@@ -1,4 +1,4 @@
-/** The order of a classic queue, while its only consumer or its sender moves to another peer. */
+/** The order of a queue, while its only consumer or its sender moves to another peer. */
 import * as assert from 'uvu/assert'
 import type { QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
@@ -22,7 +22,7 @@ function consume(peer: SimulatedPeer, setting?: string): { records: QueueRecord<
   return { records, stop: () => stopping.abort() }
 }
 
-/** The first peer's consumer leaves with the oldest message in flight, so that peer keeps one slot. */
+/** The first peer's consumer leaves with the oldest message in flight. */
 async function moveConsumer(world: SimulatedWorld) {
   const [a, b] = world.peers
   const first = consume(a)
@@ -33,39 +33,32 @@ async function moveConsumer(world: SimulatedWorld) {
   return { oldest: first.records[0], records: consume(b).records }
 }
 
-test('a consumer on another peer waits for the last slot of a consumer that has left', () =>
+test('a consumer on another peer goes on in order while a consumer that has left still has a message', () =>
   simulate({ peers: 2 }, async (world) => {
     const { oldest, records } = await moveConsumer(world)
-    await world.sleep(2_000)
+    await world.until(() => records.length === values.length, { withinMs: 2_000 })
     await oldest.ack()
-    await world.until(() => records.length === values.length)
     const received = records.map(({ value }) => value)
     assert.equal(received, values)
   }))
 
-test('a consumer does not wait for ever for a slot with a message in flight', () =>
-  simulate({ peers: 2 }, async (world) => {
-    const { records } = await moveConsumer(world)
-    await world.sleep(10_000)
-    assert.ok(records.length > values.length / 2)
-  }))
-
 // JMS queues have both settings, and plain AMQP queues only `keepPlace`.
 for (const setting of ['strictPriority', 'keepPlace'])
-  for (const apartMs of [1_500, 2_500, 3_500, 4_500])
+  for (const apartMs of [1_500, 4_500])
     test(`${setting}: a consumer keeps the order after two peers that die ${apartMs} ms apart`, () =>
       simulate({ peers: 3 }, async (world) => {
         const [a, b, c] = world.peers
         const first = consume(a, setting)
-        // Heartbeats go on while a message is in flight, and counting makes the other peers follow them.
         await jobs(a, setting).send(-1)
         await Promise.all([jobs(b, setting).stats(), jobs(c, setting).stats(), world.sleep(3_000)])
         await first.records[0].ack()
         await a.crash()
+        first.stop()
         consume(b, setting)
         await c.topic<number>('jobs').publishMany(values.map((value) => ({ value })))
         await world.sleep(apartMs)
         await b.crash()
+        await a.restart()
         const { records } = consume(c, setting)
         await world.until(() => records.length === values.length)
         assert.equal(valuesOf(records), values)

@@ -49,7 +49,7 @@ for (const comesBack of [false, true])
     }))
 
 test('the time of a record that waited for its consumer begins when that takes it, also for the next holder', () =>
-  simulate({ peers: 2 }, async (world) => {
+  simulate({ peers: 3 }, async (world) => {
     const [a, b] = world.peers
     await Promise.all(world.peers.map((peer) => open(peer).receive()))
     await b.drain()
@@ -65,8 +65,7 @@ test('the time of a record that waited for its consumer begins when that takes i
     for (let value: number | undefined; value !== second?.value; )
       for (const record of await open(b).receive({ waitMs: 70_000 })) {
         value = record.value
-        // With `a` gone, no second disk confirms this.
-        record.ack().catch(() => undefined)
+        await record.ack()
       }
     assert.ok(world.now - taken >= 59_000, `it came again after ${world.now - taken} ms`)
   }))
@@ -89,12 +88,10 @@ test('peers that are restarted one after the other, in order or not, repeat no w
       await open(world.peers[i % 3] as SimulatedPeer)
         .byReceipt(receipt)
         .ack()
-    // An acknowledgement waits for one other peer. It can still be on its way to the third.
-    await world.sleep(50)
     for (const peer of world.peers) assert.is((await open(peer).stats()).records, 0)
   }))
 
-test('a record that is refused or put back comes again at once, also from the next holder of its slot', () =>
+test('a record that is refused or put back comes again at once, also after its peer has left', () =>
   simulate({ peers: 2 }, async (world) => {
     const [a, b] = world.peers
     await open(a).send(1)

@@ -23,7 +23,7 @@ function whileOpening(openerOn, options, check) {
     const open = openerOn(peer)
     for (const ms of [0, 1, 2, 4, 8, 16, 32, 64, 128]) {
       const name = `jobs-${ms}`
-      const { settings } = await first.queue(name, { ...options, engine: 'classic' }).stats()
+      const { settings } = await first.queue(name, options).stats()
       await world.sleep(500)
       const opening = inside(() => open(name))
       await world.sleep(ms)
@@ -34,12 +34,12 @@ function whileOpening(openerOn, options, check) {
 }
 
 for (const [who, openerOn] of Object.entries(openers)) {
-  for (const options of [{ fifo: true }, { quorum: true }])
+  for (const options of [{ fifo: true }, { maxReceives: 3 }])
     test(`a queue with ${JSON.stringify(options)} opens with these options while ${who} is opening it`, () =>
       whileOpening(openerOn, options, async (openWith, settings) => assert.equal(await openWith(options), settings)))
 
   test(`wrong options are refused while ${who} is opening the queue, and the queue still opens`, () =>
-    whileOpening(openerOn, {}, async (openWith) => assert.is(await codeOf(openWith({ fifo: true })), 'GroupConflict')))
+    whileOpening(openerOn, { fifo: false }, async (openWith) => assert.is(await codeOf(openWith({ fifo: true })), 'GroupConflict')))
 }
 
 test.run()

@@ -1,4 +1,4 @@
-/** Only a queue's leader, or a message's holder, says whether a delivery is still valid. */
+/** Only a queue's leader says whether a delivery is still valid. */
 import * as assert from 'uvu/assert'
 import { Effects } from '../../../node/messaging/commit/effects.ts'
 import { openSqs } from '../../../node/streams.ts'
@@ -12,9 +12,9 @@ import { scopeOf } from '../log/block-tools.ts'
 
 const test = suite('queue')
 const slow = { deadlineMs: 240_000 }
-const onLog = { engine: 'log', visibilityMs: 120_000 }
+const options = { visibilityMs: 120_000 }
 
-const send = (host, name, value) => on(host, (peer) => peer.queue(name, onLog).send(value))
+const send = (host, name, value) => on(host, (peer) => peer.queue(name, options).send(value))
 const receive = (host, name, waitMs = 20_000) => on(host, (peer) => peer.queue(name).receive({ max: 10, waitMs }))
 
 /** Commits as a gateway does, which asks no leader before the commit. */
@@ -114,33 +114,6 @@ test(
 )
 
 test(
-  'with a quorum, a classic queue confirms no commit and no receipt on a peer that is cut off within its lease',
-  () =>
-    withResults(async ({ world, hosts }) => {
-      const [a, b] = hosts
-      const options = { engine: 'classic', quorum: true, visibilityMs: 120_000 }
-      const take = (host, waitMs) => on(host, (peer) => peer.queue('orders', options).receive({ waitMs }))
-      await Promise.all(hosts.map((host) => take(host, 8_000)))
-      for (const isCut of [false, true]) {
-        await on(b, (peer) => peer.queue('orders', options).send(7))
-        const held = await take(a, 20_000)
-        if (isCut) cutOff(world, a)
-        const committing = codeOf(commit(a, 'by a', held))
-        if (isCut) await commit(b, 'by b', [...(await take(b, 20_000)), ...(await take(b, 20_000))])
-        cutOff(world)
-        assert.is(await committing, isCut ? 'TransactionAborted' : 'none')
-        await world.sleep(20_000)
-        assert.equal(await takeResults(b), [isCut ? 'by b' : 'by a'])
-      }
-      await on(b, (peer) => peer.queue('orders', options).send(8))
-      const [{ receipt }] = await take(a, 20_000)
-      cutOff(world, a)
-      assert.is(await codeOf(on(a, (peer) => peer.queue('orders', options).byReceipt(receipt).ack())), 'LeaseLost')
-    }),
-  slow,
-)
-
-test(
   'a message that waited on a paused peer is marked if later messages have overtaken it',
   () =>
     withMesh(3, async ({ world, hosts }) => {
@@ -178,18 +151,15 @@ test(
   slow,
 )
 
-for (const engine of ['classic', 'log'])
   test(
-    `a FIFO handle that has expired deletes nothing through a peer that was cut off, on the ${engine} engine`,
+    'a FIFO handle that has expired deletes nothing through a peer that was cut off',
     () =>
       withGateways(openSqs, async ({ world, brokers }) => {
         const [a, , c] = brokers.map(({ host, accept }) => {
           const client = new SqsClient(accept, random)
           return (action, input) => host.within(() => client.call(action, { QueueUrl: 'steps.fifo', ...input }))
         })
-        await on(brokers[0].host, (peer) => peer.namespaces.configure('/', { queueEngine: engine }))
         await a('CreateQueue', { QueueName: 'steps.fifo', Attributes: { FifoQueue: 'true', VisibilityTimeout: '900' } })
-        assert.is(brokers[0].host.peer.broker.engines.logs.has('steps.fifo'), engine === 'log')
         const receiveOne = async () => (await a('ReceiveMessage', { WaitTimeSeconds: 20 })).Messages[0]
         const next = async (MessageBody) => {
           await a('SendMessage', { MessageBody, MessageGroupId: 'one', MessageDeduplicationId: MessageBody })

@@ -29,7 +29,6 @@ async function fill(queue) {
 const ways = {
   'the defaults': {},
   'reject-publish': { overflow: 'reject-publish' },
-  'the log engine': { engine: 'log' },
 }
 for (const [way, options] of Object.entries(ways))
   test(

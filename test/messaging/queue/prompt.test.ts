@@ -118,22 +118,16 @@ test('of several peers that open a new queue at the same moment, each record is 
     }
   }))
 
-test('an empty receive takes as long as friends take to answer, and costs no word of the members', () =>
+test('an empty receive takes one round trip, and writes nothing', () =>
   simulate({ peers: 3 }, async (world) => {
     await openAll(world)
     await world.sleep(10_000)
     const [a, b] = world.peers
-    const said = async () => (await a.topics()).find(({ name }) => name.startsWith('$groups.jobs'))?.records ?? 0
-    const idle = await said()
-    await world.sleep(10_000)
-    const before = await said()
+    const { stored } = (await a.status()).bytes
     const begun = world.now
     for (let i = 0; i < 100; i++) assert.equal(await queueOf(b).receive(), [])
-    const took = world.now - begun
-    assert.ok(took < 100 * 60, `${took} ms for a hundred`)
-    await world.sleep(10_000 - took)
-    const beats = before - idle
-    assert.ok((await said()) - before <= beats + 3, `${(await said()) - before} notices, ${beats} before`)
+    assert.ok(world.now - begun < 100 * 60, `${world.now - begun} ms for a hundred`)
+    assert.is((await a.status()).bytes.stored, stored)
   }))
 
 test('a friend that stands still keeps an empty receive waiting for half a second at most', () =>

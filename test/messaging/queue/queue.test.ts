@@ -4,16 +4,9 @@ import { isDeepStrictEqual } from 'node:util'
 import * as assert from 'uvu/assert'
 import { GrapevineError } from '../../../node/base/errors.ts'
 import { limits } from '../../../node/base/limits.ts'
-import type { Clock } from '../../../node/base/ports.ts'
 import type { Peer } from '../../../node/base/types.ts'
 import { isError, type Queue, type QueueRecord } from '../../../node/index.ts'
-import { Backlog } from '../../../node/messaging/group/delivery/backlog.ts'
-import type { Member } from '../../../node/messaging/group/member.ts'
-import { Slots } from '../../../node/messaging/group/membership/slots.ts'
-import { type DeliveredRecord, receiptOf } from '../../../node/messaging/lending/client/delivered-record.ts'
-import type { AckHandler, LoadedRecord } from '../../../node/messaging/lending/client/delivery.ts'
-import { sharesOf } from '../../../node/messaging/queue/classic/classic.ts'
-import { Receiver } from '../../../node/messaging/queue/classic/receiver.ts'
+import type { DeliveredRecord } from '../../../node/messaging/lending/client/delivered-record.ts'
 import type { PublicQueue } from '../../../node/messaging/queue/queue.ts'
 import { redrive } from '../../../node/messaging/queue/redrive.ts'
 import { checkReceiveOptions, checkSendOptions } from '../../../node/messaging/queue/settings.ts'
@@ -47,7 +40,7 @@ async function killOne<T>(queue: Queue<T>): Promise<void> {
 }
 
 /** `b` has thirty jobs in hands, for as long as it likes, of a queue that `a` and `c` have open as well. */
-async function borrowAll(world: SimulatedWorld<3>) {
+async function holdAll(world: SimulatedWorld<3>) {
   const [a, b, c] = world.peers
   const open = (peer: SimulatedPeer) => peer.queue<number>('jobs', { visibilityMs: 300_000 })
   await Promise.all([a, c].map((peer) => open(peer).receive()))
@@ -80,25 +73,6 @@ test('what is sent is received once, acknowledged, and gone', () =>
       { records: 0, ready: 0, inFlight: 0, delayed: 0, dead: 0 },
     )
   }))
-
-test('what is out can be settled by its receipt, however much was received after it', () => {
-  const receiver = new Receiver({ queue: {} } as Member, {} as Clock)
-  const receive = (index: number) => {
-    const loaded = { delivery: { feed: 'feed', index, attempt: 1, term: 1 } } as unknown as LoadedRecord
-    receiver.push(loaded)
-    receiver.remember({ loaded, settler: {} as AckHandler })
-    return loaded.delivery
-  }
-  const first = receive(0)
-  const others = (from: number) => {
-    for (let i = 0; i <= limits.queueReceiptsMax; i++) receiver.onRevoked(receive(from + i))
-  }
-  others(1)
-  assert.ok(receiver.byReceipt(receiptOf(first)))
-  receiver.onRevoked(first)
-  others(limits.queueReceiptsMax + 2)
-  assert.not(receiver.byReceipt(receiptOf(first)))
-})
 
 test('a long poll returns with the first record that comes, a short one at once', () =>
   simulate({ peers: 1 }, async (world) => {
@@ -198,28 +172,6 @@ test('delayed records wait for their time without keeping others waiting', () =>
     assert.ok(world.now - sent >= 6_000 && world.now - sent < 6_500, `${world.now - sent} ms`)
   }))
 
-test('what waits for its time is not gone through for each record that comes', () =>
-  simulate({ peers: 1 }, async (world) => {
-    const queue = world.peers[0].queue<number>('jobs')
-    await queue.receive()
-    const { nextAt } = Backlog.prototype
-    let searches = 0
-    Backlog.prototype.nextAt = function () {
-      searches++
-      return nextAt.call(this)
-    }
-    try {
-      for (let i = 0; i < 50; i++) await queue.send(i, { delayMs: 5_000 })
-      await world.sleep(1_000)
-      assert.ok(searches < 10, `${searches} times`)
-      assert.is((await drainOf(queue)).length, 0)
-      await world.sleep(5_000)
-      assert.is((await drainOf(queue)).length, 50)
-    } finally {
-      Backlog.prototype.nextAt = nextAt
-    }
-  }))
-
 test('what waits for its time is counted as delayed also where nobody receives', () =>
   simulate({ peers: 1 }, async (world) => {
     const [a] = world.peers
@@ -230,12 +182,6 @@ test('what waits for its time is counted as delayed also where nobody receives',
     const listed = (await a.queues()).find(({ name }) => name === 'jobs')
     for (const each of [counts, listed]) assert.equal([each?.records, each?.ready, each?.delayed], [2, 1, 1])
   }))
-
-test('what is ready, in hands and delayed is as much as there is, also where members told of more', () => {
-  assert.equal(sharesOf(9, 3, 7), { ready: 0, inFlight: 3, delayed: 6 })
-  assert.equal(sharesOf(2, 3, 7), { ready: 0, inFlight: 2, delayed: 0 })
-  assert.equal(sharesOf(9, 3, 4), { ready: 2, inFlight: 3, delayed: 4 })
-})
 
 test('a delay lasts as long as was asked for, also where the clock was set back', () =>
   simulate({ peers: 1 }, async (world) => {
@@ -263,9 +209,9 @@ test('a job lasts as long as was asked for, also where the clock of whoever hand
     assert.equal(valuesOf(await queue.receive({ waitMs: 1_000 })), ['late'])
   }))
 
-test('times are kept as their sender meant them, whose clock is behind, also by whoever borrows', () =>
+test('times are kept as their sender meant them, whose clock is behind, on every peer', () =>
   simulate({ peers: [{ skewMs: -20_000 }, {}, {}] }, async (world) => {
-    const [sender, receiver, borrower] = world.peers as [SimulatedPeer, SimulatedPeer, SimulatedPeer]
+    const [sender, receiver, other] = world.peers as [SimulatedPeer, SimulatedPeer, SimulatedPeer]
     const jobs = receiver.queue<string>('jobs')
     await jobs.receive()
     const sent = world.now
@@ -273,7 +219,7 @@ test('times are kept as their sender meant them, whose clock is behind, also by 
     assert.equal(valuesOf(await jobs.receive({ waitMs: 10_000 })), ['later'])
     assert.ok(world.now - sent >= 3_000 && world.now - sent < 3_500, `${world.now - sent} ms`)
     await sender.queue('jobs').send('short', { expiresMs: 10_000 })
-    assert.equal(valuesOf(await borrower.queue('jobs').receive({ waitMs: 5_000 })), ['short'])
+    assert.equal(valuesOf(await other.queue('jobs').receive({ waitMs: 5_000 })), ['short'])
   }))
 
 test('times are kept as their sender meant them, whose clock is ahead', () =>
@@ -393,7 +339,7 @@ test(
       await b.crash()
       await world.sleep(10_000)
       await qa.send('a1 again', { dedupId: '1' })
-      assert.equal(await drainOf(qc), [], 'also when its holder is another by now')
+      assert.equal(await drainOf(qc), [], 'also after a crash')
       await world.sleep(300_000)
       await qa.send('a2 later', { dedupId: '2' })
       assert.equal(await drainOf(qc), ['a2 later'])
@@ -443,35 +389,6 @@ test('what is sent under an id that is free again waits for nothing that was sen
     assert.equal(await drainOf(queue), ['now'])
     await world.sleep(600_000)
     assert.equal(await drainOf(queue), ['later'])
-  }))
-
-test('of what turns out to be sent within five minutes, when something earlier comes late, one is out at a time', () =>
-  simulate({ peers: 2, limitMs: 1_200_000 }, async (world) => {
-    const [a, b] = world.peers
-    const [queue, cut] = [a, b].map((peer) => peer.queue<string>('jobs')) as [Queue<string>, Queue<string>]
-    await queue.receive()
-    await cut.send('known', { confirm: 0 })
-    assert.equal(await drainOf(queue), ['known'])
-    const send = (to: Queue<string>, value: string) => to.send(value, { dedupId: 'report', confirm: 0 })
-    await world.partition([a], [b])
-    await send(cut, 'minute 0')
-    for (const [value, minutes] of [
-      ['minute 2', 2],
-      ['minute 6', 4],
-      ['minute 8', 2],
-    ] as const) {
-      await world.sleep(minutes * 60_000)
-      await send(queue, value)
-    }
-    await world.heal()
-    await world.until(async () => (await queue.browse()).some(({ value }) => value === 'minute 0'))
-    const [first, other] = await queue.receive({ max: 10, waitMs: 1_000 })
-    assert.equal([first?.value, other?.value], ['minute 0', 'minute 8'])
-    await first?.ack()
-    assert.equal(await queue.receive({ max: 10, waitMs: 5_000 }), [], 'minute 6 is one with minute 8')
-    await other?.ack()
-    assert.equal(await drainOf(queue), [])
-    await world.until(async () => (await queue.stats()).records === 0)
   }))
 
 test('with fifo, ids are those of a message group', () =>
@@ -691,10 +608,10 @@ test('a queue is opened in another way by the last who says so, where that can b
     const [a, b, c] = world.peers
     const first = a.queue('jobs', { visibilityMs: 5_000 })
     await first.receive()
-    const conflict = await refusal(b.queue('jobs', { fifo: true }).receive())
+    await a.queue('steps', { fifo: true }).stats()
+    const conflict = await refusal((async () => b.queue('steps', { fifo: false }).receive())())
     assert.is(conflict.code, 'GroupConflict')
-    assert.match(conflict.message, /exists with type shared, but type key-shared was requested/)
-    assert.throws(() => a.queue('jobs', { quorum: true }), /quorum false.*quorum true/s)
+    assert.match(conflict.message, 'exists with `fifo`')
     const settingsAt = async (peer: SimulatedPeer) => {
       const { settings } = await peer.queue('jobs').stats()
       return [settings.visibilityMs, settings.maxReceives, settings.deadLetter]
@@ -787,22 +704,15 @@ test(
 )
 
 test(
-  'whoever has nothing to do borrows from who has more than it can work off',
+  'one peer receives all messages, and refuses, extends or loses each of them',
   () =>
     simulate({ peers: 3, seed: 2 }, async (world) => {
       const [a, b, c] = world.peers
       const queues = [a, b, c].map((peer) => peer.queue<number>('jobs', { visibilityMs: 6_000, maxReceives: 100 }))
       const [qa, qb, qc] = queues as [Queue<number>, Queue<number>, Queue<number>]
-      const twice: string[] = []
-      for (const peer of world.peers)
-        peer.run(async (running) => {
-          for await (const event of running.queue('jobs', { visibilityMs: 6_000, maxReceives: 100 }).events())
-            if (event.type === 'delivered-twice') twice.push(event.id)
-        })
-      // All three hold slots; only b receives.
       await Promise.all(queues.map((queue) => queue.receive()))
       for (let i = 0; i < 60; i++) await qa.send(i)
-      const got = await qb.receive({ max: 60, waitMs: 1_000 })
+      const got = await qb.receive({ max: 20, waitMs: 1_000 })
       const seen = new Set(valuesOf(got))
       const more: QueueRecord<number>[] = []
       while (seen.size < 60) {
@@ -825,7 +735,7 @@ test(
       const [again] = await qc.receive({ max: 1, waitMs: 5_000 })
       assert.equal([again?.value, again?.attempt], [refused.value, 2])
       await again?.ack()
-      // What was neither acknowledged nor extended comes again after its time, the other stays with its borrower.
+      // What was neither acknowledged nor extended comes again after its time, the other stays with its receiver.
       await world.sleep(10_000)
       assert.equal(valuesOf(await qa.receive({ max: 10, waitMs: 3_000 })), [left.value])
       const timedOut = await refusal(left.ack())
@@ -834,13 +744,12 @@ test(
       await world.sleep(2_000)
       assert.is((await qc.stats()).records, 1)
       assert.equal((await qc.stats()).inFlight, 1)
-      assert.equal(twice, [], 'only its borrower has what was lent')
     }),
   slow,
 )
 
 test(
-  'a borrower keeps what it has when who lent it dies',
+  'a receiver keeps its messages when another peer dies',
   () =>
     simulate({ peers: 3, seed: 4 }, async (world) => {
       const [a, b, c] = world.peers
@@ -853,7 +762,7 @@ test(
       while (got.length < 30) got.push(...(await qb.receive({ max: 30, waitMs: 5_000 })))
       await c.crash()
       await world.sleep(12_000)
-      assert.equal(await qa.receive({ max: 30, waitMs: 1_000 }), [], 'all of it is with the borrower')
+      assert.equal(await qa.receive({ max: 30, waitMs: 1_000 }), [], 'all of it is in flight')
       for (const record of got) await record.ack()
       await world.until(async () => (await qa.stats()).records === 0)
     }),
@@ -861,10 +770,10 @@ test(
 )
 
 test(
-  'a borrower keeps what it has when who lent it dies and comes back',
+  'a consumer keeps its messages when the other peers die and come back',
   () =>
     simulate({ peers: 3, seed: 5 }, async (world) => {
-      const { a, c, open, records } = await borrowAll(world)
+      const { a, c, open, records } = await holdAll(world)
       for (const peer of [a, c]) await peer.crash()
       await world.sleep(1_000)
       for (const peer of [a, c]) await peer.restart()
@@ -876,10 +785,10 @@ test(
 )
 
 test(
-  'what a borrower had comes again a lease after it died, however long it might have had it',
+  'the messages of a dead consumer come again within seconds, whatever their visibility timeout is',
   () =>
     simulate({ peers: 3, seed: 5 }, async (world) => {
-      const { a, b, c, open, records } = await borrowAll(world)
+      const { a, b, c, open, records } = await holdAll(world)
       await b.crash()
       const crashed = world.now
       const again: number[] = []
@@ -894,7 +803,7 @@ test(
 )
 
 test('an acknowledgement outlives its receiver, also where nobody heard it for a while', () =>
-  simulate({ peers: 2, seed: 5 }, async (world) => {
+  simulate({ peers: 3, seed: 5 }, async (world) => {
     const [a, b] = world.peers
     const open = (peer: SimulatedPeer) => peer.queue<number>('jobs', { visibilityMs: 6_000 })
     await Promise.all([a, b].map((peer) => open(peer).receive()))
@@ -908,7 +817,7 @@ test('an acknowledgement outlives its receiver, also where nobody heard it for a
     assert.equal(await open(b).receive({ waitMs: 20_000 }), [])
   }))
 
-test('a consumer that has stopped to ask keeps what it has borrowed', () =>
+test('a consumer that has stopped to ask keeps its message', () =>
   simulate({ peers: 3, seed: 5 }, async (world) => {
     const [a, b, c] = world.peers
     const open = (peer: SimulatedPeer) => peer.queue<number>('jobs', { visibilityMs: 300_000 })
@@ -922,33 +831,31 @@ test('a consumer that has stopped to ask keeps what it has borrowed', () =>
       }
     })
     await world.until(() => had.length === 1)
-    // By then it has slots of its own, and records of these wait for it.
-    await world.sleep(4_000)
     for (let i = 1; i < 20; i++) await open(a).send(i)
     await world.sleep(30_000)
     await had[0]?.ack()
   }))
 
 test(
-  'what a borrower had comes again at once where it died and is back within a lease',
+  'the messages of a consumer come again at once when its peer restarts',
   () =>
     simulate({ peers: 3, seed: 5 }, async (world) => {
-      const { b, records } = await borrowAll(world)
+      const { b, records } = await holdAll(world)
       await b.crash()
       await world.sleep(1_000)
       await b.restart()
       await world.until(() => new Set(valuesOf(records.slice(30))).size === 30, { withinMs: 10_000 })
       await world.sleep(5_000)
-      assert.is(records.length, 60, 'and what it has borrowed since stays with it')
+      assert.is(records.length, 60, 'and what it has received since stays with it')
     }),
   slow,
 )
 
 test(
-  'whoever drains keeps what it has borrowed until that is done, and what it had when it died comes again a lease later',
+  'a peer that drains keeps its messages until they are done, and they come again when it dies',
   () =>
     simulate({ peers: 3, seed: 5 }, async (world) => {
-      const { a, b, c, open, records } = await borrowAll(world)
+      const { a, b, c, open, records } = await holdAll(world)
       const drained = b.drain().catch(() => undefined)
       await world.sleep(12_000)
       for (const record of records.splice(0, 15)) await record.ack()
@@ -963,10 +870,10 @@ test(
 )
 
 test(
-  'what was borrowed of somebody who died is left to its borrower, and comes again a lease after that died as well',
+  'messages stay with their consumer when another peer dies, and come again when its own peer dies as well',
   () =>
     simulate({ peers: 5, seed: 5 }, async (world) => {
-      const { a, b, c, open, records } = await borrowAll(world)
+      const { a, b, c, open, records } = await holdAll(world)
       await a.crash()
       const again: number[] = []
       const lookFor = async (ms: number) => {
@@ -975,6 +882,7 @@ test(
       }
       await lookFor(12_000)
       assert.equal(again, [])
+      await a.restart()
       await b.crash()
       await lookFor(15_000)
       assert.equal(again.sort(byNumber), valuesOf(records).sort(byNumber))
@@ -983,7 +891,7 @@ test(
 )
 
 test(
-  'a borrower whose lender has died gives back and extends as before',
+  'a receiver gives back and extends as before when another peer has died',
   () =>
     simulate({ peers: 3, seed: 5 }, async (world) => {
       const [a, b, c] = world.peers
@@ -1007,7 +915,7 @@ test(
 )
 
 test(
-  'a consumer borrows what others cannot work off, no more than it may have at once, and returns what it has not looked at',
+  'a consumer takes what others cannot work off, no more than it may have at once, and returns what it has not looked at',
   () =>
     simulate({ peers: 3, seed: 3 }, async (world) => {
       const [a, b, c] = world.peers
@@ -1049,15 +957,15 @@ test(
   slow,
 )
 
-test('what was borrowed and put back unseen was not tried', () =>
+test('what was put back unseen was not tried', () =>
   simulate({ peers: 3, seed: 5 }, async (world) => {
-    const { records } = await borrowAll(world)
+    const { records } = await holdAll(world)
     for (const record of [...records]) (record as DeliveredRecord<number>).returnUnused()
     await world.until(() => records.length === 60)
     assert.ok(records.every(({ attempt }) => attempt === 1))
   }))
 
-test('what comes while others are told of a loan is lent to nobody without their knowing', () =>
+test('messages that arrive between two polls are delivered once', () =>
   simulate({ peers: 2, seed: 6, network: { delayMs: 1 } }, async (world) => {
     const [a, b] = world.peers
     const [sent, received] = [a, b].map((peer) => peer.queue<number>('jobs')) as [Queue<number>, Queue<number>]
@@ -1094,15 +1002,6 @@ test('what a receiver leaves waiting goes to others', () =>
     await world.sleep(20_000)
     assert.is((await drainOf(second)).length, 8)
   }))
-
-/** How many slots it lost since. */
-function countLost(peer: SimulatedPeer, queue: Queue<number>): () => number {
-  let count = 0
-  peer.run(async () => {
-    for await (const { type } of queue.events()) if (type === 'slot-lost') count++
-  })
-  return () => count
-}
 
 test('a queue that nobody uses any more falls silent, and who receives again gets what came meanwhile', () =>
   simulate({ peers: 2, limitMs: 900_000 }, async (world) => {
@@ -1150,43 +1049,9 @@ test('a peer that nobody asks any more leaves what waits there to one that works
     assert.is(urgent.length, 10)
   }))
 
-test('whoever works on what it borrowed keeps its slots beside one that nobody asks', () =>
-  simulate({ peers: 2 }, async (world) => {
-    const [a, b] = world.peers
-    const [asked, working] = [a, b].map((peer) => peer.queue<number>('jobs')) as [Queue<number>, Queue<number>]
-    await Promise.all([asked.receive(), working.receive()])
-    for (let i = 0; i < 20; i++) await asked.send(i)
-    for (let i = 0; i < 19; i++) for (const record of await working.receive({ waitMs: 1_000 })) await record.ack()
-    const [last] = await working.receive({ waitMs: 1_000 })
-    const lost = countLost(b, working)
-    for (let i = 0; i < 20; i++) await asked.send(i)
-    await world.sleep(20_000)
-    await last?.ack()
-    assert.is(lost(), 0)
-  }))
-
-test('peers that are asked now and then keep their slots, though others are asked meanwhile', () =>
-  simulate({ peers: 3 }, async (world) => {
-    const queues = world.peers.map((peer) => peer.queue<number>('jobs'))
-    await Promise.all(queues.map((queue) => queue.receive()))
-    await world.sleep(3_000)
-    const lost = queues.map((queue, i) => countLost(world.peers[i] as SimulatedPeer, queue))
-    for (let i = 0; i < 60; i++) await queues[0]?.send(i)
-    for (let i = 0; i < 12; i++) {
-      const [record] = (await queues[i % 3]?.receive()) ?? []
-      await world.sleep(2_000)
-      await record?.ack()
-      await world.sleep(4_000)
-    }
-    assert.equal(
-      lost.map((count) => count()),
-      [0, 0, 0],
-    )
-  }))
-
 for (const how of ['killed', 'closed'] as const)
   test(`who receives again after a rest gets what is ready, also where the last receiver was ${how} meanwhile`, () =>
-    simulate({ peers: 2 }, async (world) => {
+    simulate({ peers: 3 }, async (world) => {
       const [a, b] = world.peers
       await b.queue('jobs').receive()
       await world.sleep(330_000)
@@ -1199,9 +1064,9 @@ for (const how of ['killed', 'closed'] as const)
       assert.equal(valuesOf(await b.queue<string>('jobs').receive()), ['two'])
     }))
 
-test('whoever comes to a queue with a quorum may acknowledge what it receives first', () =>
+test('whoever comes to a queue may acknowledge what it receives first', () =>
   simulate({ peers: 2 }, async (world) => {
-    const [a, b] = world.peers.map((peer) => peer.queue<number>('jobs', { quorum: true })) as [
+    const [a, b] = world.peers.map((peer) => peer.queue<number>('jobs')) as [
       Queue<number>,
       Queue<number>,
     ]
@@ -1212,9 +1077,9 @@ test('whoever comes to a queue with a quorum may acknowledge what it receives fi
     for (const record of records) await record.ack()
   }))
 
-test('whoever is cut off from the majority of a queue is told within ten seconds that there is nothing', () =>
+test('whoever is cut off from the majority of a queue is told so', () =>
   simulate({ peers: 3 }, async (world) => {
-    const queues = world.peers.map((peer) => peer.queue('jobs', { quorum: true }))
+    const queues = world.peers.map((peer) => peer.queue('jobs'))
     for (const queue of queues) await queue.receive()
     await world.sleep(5_000)
     await world.partition([world.peers[2]])
@@ -1226,8 +1091,8 @@ test('whoever is cut off from the majority of a queue is told within ten seconds
     const reason = await stopped?.catch((error) => error)
     assert.is(reason, stop.signal.reason)
     assert.is(world.now, asked)
-    assert.equal(await queues[2]?.receive(), [])
-    assert.ok(world.now - asked < 10_100, `${world.now - asked} ms`)
+    assert.is((await refusal(queues[2].receive())).code, 'NoMajority')
+    assert.ok(world.now - asked < limits.coordinatorCallMs + 100, `${world.now - asked} ms`)
   }))
 
 test('purging leaves nothing behind that a message group would wait for', () =>
@@ -1283,9 +1148,9 @@ test('a record that is settled is settled by its receipt too, and the other way 
     assert.match((await refusal(two.ack())).message, 'was already acknowledged or rejected')
   }))
 
-test('a borrowed record that was acknowledged too late is not called settled afterwards', () =>
+test('a record that was acknowledged too late is not called settled afterwards', () =>
   simulate({ peers: 3, seed: 5 }, async (world) => {
-    const late = [...(await borrowAll(world)).records]
+    const late = [...(await holdAll(world)).records]
     for (const record of late) await record.extend(500)
     await world.sleep(1_000)
     for (let time = 0; time < 2; time++)
@@ -1362,9 +1227,6 @@ test('a peer that is new to a queue counts, shows and purges all that is in it',
     for (let i = 0; i < 20; i++) await open(ann).send(randomBytes(50_000).toString('hex'))
     const { records, dead } = await open(bob).stats()
     assert.equal([records, dead], [20, 1])
-    const asked = world.now
-    await open(bob).stats()
-    assert.is(world.now, asked, 'who asks again waits for nobody')
     assert.is((await open(cat).browse()).length, 20)
     assert.is(await open(dan).purge(), 20)
     await world.sleep(1_000)
@@ -1584,53 +1446,6 @@ test('redriving a queue leaves the dead letters of groups on its topic alone', (
     await world.until(async () => (await queue.stats()).dead === 1)
     assert.is(await queue.redrive(), 0)
     assert.equal(await drainOf(queue), [])
-  }))
-
-test('a consumer that has borrowed all it may have goes on with its own when that is done', () =>
-  simulate({ peers: 2 }, async (world) => {
-    const [a, b] = world.peers
-    const open = (peer: SimulatedPeer) => peer.queue<number>('jobs', { visibilityMs: 300_000 })
-    const own = new Set<number>()
-    b.run(async () => {
-      for await (const event of open(b).events()) {
-        if (event.type === 'slot-taken') own.add(event.slot)
-        if (event.type === 'slot-lost') own.delete(event.slot)
-      }
-    })
-    await Promise.all([open(a).receive(), open(b).receive()])
-    await world.sleep(4_000)
-    const slots = new Slots('shared')
-    const had = new Set<number>()
-    const borrowed: QueueRecord<number>[] = []
-    let isHolding = false
-    b.run(async () => {
-      for await (const record of open(b).consume({ concurrency: 32 })) {
-        had.add(record.value)
-        if (isHolding && !own.has(slots.of(record.feed, record.index, undefined))) borrowed.push(record)
-        else void record.ack()
-      }
-    })
-    let sent = 0
-    const send = (count: number) => Promise.all(Array.from({ length: count }, () => open(a).send(sent++)))
-    // So fast that it is told of more than it may have.
-    await send(600)
-    await world.until(() => had.size === 600)
-    isHolding = true
-    await send(64)
-    await world.until(() => had.size === 664)
-    a.run(async () => {
-      for await (const record of open(a).consume({ concurrency: 200 })) {
-        had.add(record.value)
-        void record.ack()
-      }
-    })
-    await world.sleep(200)
-    await send(128)
-    await world.sleep(300)
-    isHolding = false
-    assert.is(borrowed.length, 32)
-    for (const record of borrowed) void record.ack()
-    await world.until(() => had.size === sent)
   }))
 
 test('consume hands out as receive does', () =>

@@ -1,8 +1,6 @@
 /** A receipt settles its record on every peer, as long as nobody has received the record since. */
 import * as assert from 'uvu/assert'
-import type { FeedId } from '../../../node/base/types.ts'
 import type { QueueOptions } from '../../../node/index.ts'
-import { Receipts, type ReceiptsOptions } from '../../../node/messaging/group/delivery/receipts.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
@@ -21,22 +19,14 @@ async function receiveOne(peers: readonly SimulatedPeer[], open: ReturnType<type
   return record
 }
 
-for (const options of [{}, { quorum: true }])
-  test(`a record is acknowledged through another peer than it was received from: ${JSON.stringify(options)}`, () =>
+  test('a record is acknowledged through another peer than it was received from', () =>
     simulate({ peers: 4 }, async (world) => {
       const [a, b, c, d] = world.peers
-      const open = openerOf(options)
-      const twice: string[] = []
-      for (const peer of [a, b, c])
-        peer.run(async () => {
-          for await (const event of open(peer).events()) if (event.type === 'delivered-twice') twice.push(event.id)
-        })
+      const open = openerOf({})
       const { receipt } = await receiveOne([a, b, c], open)
       // `d` has neither sent to the queue nor received from it.
       await open(d).byReceipt(receipt).ack()
       assert.is((await open(d).stats()).records, 0)
-      // `ack()` waits for one other peer, and the network takes the acknowledgement to the rest.
-      await world.sleep(200)
       for (const peer of [a, b, c]) assert.is((await open(peer).stats()).records, 0)
       assert.equal(await open(b).receive({ waitMs: 60_000 }), [])
       for (const peer of [a, b])
@@ -44,7 +34,6 @@ for (const options of [{}, { quorum: true }])
           (await refusal(open(peer).byReceipt(receipt).ack())).message,
           'was already acknowledged or rejected',
         )
-      assert.equal(twice, [])
     }))
 
 test('a record is acknowledged by its receipt after the receiving peer was killed and started again', () =>
@@ -78,25 +67,6 @@ test('a record is acknowledged after its time, unless somebody has received it s
     }
     await second?.ack()
     assert.is((await open(a).stats()).records, 0)
-  }))
-
-test('a late acknowledgement on one side of a partition does not hide that both sides had the record', () =>
-  simulate({ peers: 2 }, async (world) => {
-    const [a, b] = world.peers
-    const open = openerOf({ visibilityMs: 2_000 })
-    const twice: string[] = []
-    a.run(async () => {
-      for await (const event of open(a).events()) if (event.type === 'delivered-twice') twice.push(event.id)
-    })
-    const record = await receiveOne([a, b], open)
-    await world.partition([a], [b])
-    const [other] = await open(b).receive({ waitMs: 60_000 })
-    const acknowledging = Promise.all([other?.ack(), record.ack()])
-    await world.sleep(1_000)
-    await world.heal()
-    await acknowledging
-    await world.until(() => twice.length > 0)
-    assert.equal(twice, [record.id])
   }))
 
 test('a record of a consumer is settled by its receipt, which makes room for the next', () =>
@@ -155,25 +125,5 @@ test('a record that is extended after its time waits once more', () =>
     assert.ok(world.now - extended >= 9_900 && world.now - extended < 11_000, `${world.now - extended} ms`)
     await second?.ack()
   }))
-
-test('a record in flight is settled by its receipt, though too many others made the group forget its attempts', async () => {
-  const acked: unknown[] = []
-  const nothing = async () => undefined
-  const receipts = new Receipts({
-    movingDead: () => [],
-    group: 'jobs',
-    progress: { slotOf: () => undefined, attempts: () => 0, doneBeforeOf: () => 0, hasForgotten: true },
-    logOf: () => ({ logAck: ({ slot }: { slot: number }) => ({ confirmed: Promise.resolve(acked.push(slot) > 0) }) }),
-    open: nothing,
-    catchUp: nothing,
-    holderOf: () => undefined,
-    openSlotOf: async (_feed: FeedId, index: number) => (index === 1 ? 7 : undefined),
-    onAcked: () => undefined,
-  } as unknown as ReceiptsOptions)
-  const delivery = { feed: 'ab'.repeat(16) as FeedId, index: 1, attempt: 1, term: 1 }
-  await receipts.ack(delivery)
-  assert.equal(acked, [7])
-  assert.match((await refusal(receipts.ack({ ...delivery, index: 2 }))).message, 'was already acknowledged or rejected')
-})
 
 test.run()

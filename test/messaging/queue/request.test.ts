@@ -1,9 +1,7 @@
 /** Requests between simulated peers. */
 import * as assert from 'uvu/assert'
 import { closedError } from '../../../node/base/errors.ts'
-import { Requests, type RequestsOptions } from '../../../node/messaging/request/requests.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
-import { handClock } from '../../helper/clock.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -157,36 +155,6 @@ test('a request ends at once when its own peer closes', () =>
     await world.sleep(10_000)
     assert.equal(codes, ['PeerClosed', 'PeerClosed', 'PeerClosed'])
   }))
-
-test('answers are followed until nobody has asked for some minutes, and anew with the next request', async () => {
-  const clock = handClock()
-  const followed: string[] = []
-  const replies = {
-    subscribe() {
-      const ended = Promise.withResolvers<IteratorResult<never>>()
-      followed.push('begun')
-      const close = async () => {
-        followed.push('ended')
-        ended.resolve({ done: true, value: undefined })
-      }
-      return { ready: Promise.resolve(), close, [Symbol.asyncIterator]: () => ({ next: () => ended.promise }) }
-    },
-  }
-  const member = { hasAnyMember: async () => false }
-  const random = { bytes: (count: number) => new Uint8Array(count) }
-  const parts = { clock, random, topics: { own: () => replies }, groups: { member: () => member } }
-  const requests = new Requests(parts as unknown as RequestsOptions)
-  const ask = async () => assert.is((await refusal(requests.request('double', 1))).code, 'NoResponders')
-  await ask()
-  clock.pass(200_000)
-  await ask()
-  clock.pass(200_000)
-  assert.equal(followed, ['begun'])
-  clock.pass(200_000)
-  assert.equal(followed, ['begun', 'ended'])
-  await ask()
-  assert.equal(followed, ['begun', 'ended', 'begun'])
-})
 
 test('when a responder dies in the middle, another answers', () =>
   simulate({ peers: 3, seed: 3 }, async (world) => {

@@ -1,6 +1,5 @@
 /** Selectors and sticky groups, between simulated peers. */
 import * as assert from 'uvu/assert'
-import { limits } from '../../../node/base/limits.ts'
 import { type ConsumeOptions, isError, type QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
@@ -64,11 +63,11 @@ test('selected messages keep their order while another member is paused', () =>
   }))
 
 test(
-  'a message is found behind more unwanted messages than a backlog or an index holds',
+  'a message is found behind many unwanted messages',
   () =>
     simulate({ peers: 2 }, async (world) => {
       const [a, b] = world.peers
-      const count = limits.groupCandidatesMax + 1_000
+      const count = 60_000
       await fill(a, range(count + 10), (i) => ({ kind: i < count ? 'other' : 'wanted' }))
       collect(a, { where: "kind = 'none'" })
       await world.sleep(5_000)
@@ -217,10 +216,9 @@ test('a sticky group streams to one consumer without acknowledgements, and stays
     }
   }))
 
-test('on a log, an idle sticky group waits for its busy consumer, but not for one that has ended or hangs', () =>
+test('an idle sticky group waits for its busy consumer, but not for one that has ended or hangs', () =>
   simulate({ peers: 3, limitMs: 1_000_000 }, async (world) => {
     const [a, b, c] = world.peers
-    await a.queue('jobs', { engine: 'log', visibilityMs: 300_000 }).stats()
     const send = (value, stickyGroup) => jobs(c).send(value, { stickyGroup })
     const owners = [0, 1].map(() => jobs(a).consume({ concurrency: 1 })[Symbol.asyncIterator]())
     const take = async (owner) => (await owner.next()).value

@@ -11,7 +11,7 @@ test('a peer without a copy does not take silent friends for an empty queue', ()
     const guest = await add({ role: 'guest' })
     await on(guest, (peer) => peer.queue('other').send('job', { confirm: 1 }))
     for (const host of hosts) host.pause()
-    assert.is(await codeOf(on(guest, (peer) => peer.queue('jobs').browse())), 'ReadTimeout')
+    assert.is(await codeOf(on(guest, (peer) => peer.queue('jobs').browse())), 'NoMajority')
   }))
 
 test.run()

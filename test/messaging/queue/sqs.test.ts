@@ -12,11 +12,8 @@ import { valuesOf } from './engines.ts'
 
 const test = suite('sqs')
 
-/**
- * How late a message may be visible again, ms: a receiver may have borrowed it from whoever holds its slot, who gives it that much longer than it is
- * told, so that no two have it at once whatever their clocks say; and then it has to be heard of. SQS promises no bound.
- */
-const lateMs = limits.groupLoanGraceMs + 1_500
+/** How late a message may be visible again, in ms. SQS promises no bound. */
+const lateMs = 1_500
 
 type Three = SimulatedWorld<3>
 type Queues = [Queue<string>, Queue<string>, Queue<string>]

@@ -18,7 +18,6 @@ for (const peers of [1, 3])
       const queues = world.peers.map((peer) => peer.queue<string>('jobs'))
       const [first, last] = [queues[0], queues.at(-1)] as [Queue<string>, Queue<string>]
       await Promise.all(queues.map((queue) => queue.receive()))
-      // One member alone keeps fewer of the records that nobody has to wait for.
       await Promise.all(Array.from({ length: 7_000 }, () => first.send('noisy', { tenant: 'a' })))
       await last.send('quiet', { tenant: 'b' })
       await last.send('other')

@@ -1,7 +1,6 @@
-/** What every durable queue promises, on either engine. Each step uses another of three peers. */
+/** What every durable queue promises. Each step uses another of three peers. */
 import { isDeepStrictEqual } from 'node:util'
 import * as assert from 'uvu/assert'
-import { limits } from '../../../node/base/limits.ts'
 import { headersOf } from '../../../node/messaging/queue/headers.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
@@ -9,15 +8,11 @@ import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from '
 
 const test = suite('queue')
 
-function both(name, options, story) {
-  for (const engine of ['classic', 'log'])
-    test(`${engine}: ${name}`, () => withQueue({ engine, ...options }, (...given) => story(...given, engine)), {
-      deadlineMs: 60_000,
-    })
+function promise(name, options, story) {
+  test(name, () => withQueue(options, story), { deadlineMs: 60_000 })
 }
 
-both('a message keeps its id and headers, and is settled by receipt', {}, async ([a, b, c], _, engine) => {
-  assert.is((await c.stats()).settings.engine ?? 'classic', engine)
+promise('a message keeps its id and headers, and is settled by receipt', {}, async ([a, b, c]) => {
   const sent = await a.send({ n: 1 }, { headers: { trace: '7' } })
   assert.equal(valuesOf(await c.browse()), [{ n: 1 }])
   const got = await takeOne(b)
@@ -27,7 +22,7 @@ both('a message keeps its id and headers, and is settled by receipt', {}, async 
   assert.equal(await a.receive({ waitMs: 35_000 }), [])
 })
 
-both('priority, delay, expiry and deduplication apply', {}, async ([a, b], world) => {
+promise('priority, delay, expiry and deduplication apply', {}, async ([a, b], world) => {
   await a.send('late', { delayMs: 8_000 })
   await a.send('plain', { dedupId: 'x' })
   await a.send('again', { dedupId: 'x' })
@@ -45,15 +40,15 @@ async function fill(world, count, options = {}) {
     await world.peers[0].topic('jobs').publishMany(range(1_000, from).map((value) => ({ value, headers })))
 }
 
-both('urgent messages overtake a long backlog', { strictPriority: true }, async ([a, b], world) => {
+promise('urgent messages overtake a long backlog', { strictPriority: true }, async ([a, b], world) => {
   await fill(world, 8_000)
   await fill(world, 4_000, { priority: 6 })
   await a.send('urgent', { priority: 9 })
   assert.equal(valuesOf(await takeAll(b)), ['urgent', ...range(4_000), ...range(8_000)])
 })
 
-both('many delayed messages hold up no other message', {}, async ([a, b], world) => {
-  const delayed = limits.queueDelayedMax + 2_000
+promise('many delayed messages hold up no other message', {}, async ([a, b], world) => {
+  const delayed = 22_000
   await fill(world, delayed, { delayMs: 3_600_000 })
   await a.send('sooner', { delayMs: 70_000 })
   await a.send('now')
@@ -62,7 +57,7 @@ both('many delayed messages hold up no other message', {}, async ([a, b], world)
   assert.is((await takeOne(b, 70_000)).value, 'sooner')
 })
 
-both('the counts of a long queue follow each change', { keepInFlight: true }, async ([a], world) => {
+promise('the counts of a long queue follow each change', { keepInFlight: true }, async ([a], world) => {
   const expect = async (ready, inFlight, delayed) => {
     assert.equal(await countsOf(a), { ready, inFlight, delayed, dead: 0 })
     assert.is((await world.peers[0].queues())[0].records, ready + inFlight + delayed)
@@ -84,7 +79,7 @@ both('the counts of a long queue follow each change', { keepInFlight: true }, as
   await expect(0, 0, 0)
 })
 
-both('old jobs do not wait for a busy worker on another peer', { visibilityMs: 600_000 }, async ([a, b], world) => {
+promise('old jobs do not wait for a busy worker on another peer', { visibilityMs: 600_000 }, async ([a, b], world) => {
   const [busy, free] = world.peers
   const done = []
   busy.run(async (peer) => {
@@ -106,7 +101,7 @@ both('old jobs do not wait for a busy worker on another peer', { visibilityMs: 6
   assert.is(done.filter((value) => value === 'old').length, 60)
 })
 
-both('a failing message dies and is redriven', { visibilityMs: 1_000, maxReceives: 2 }, async ([a, b, c], world) => {
+promise('a failing message dies and is redriven', { visibilityMs: 1_000, maxReceives: 2 }, async ([a, b, c], world) => {
   await a.send('one', { headers: { trace: '7' } })
   const [first, second] = [await takeOne(b), await takeOne(b)]
   assert.is(second.attempt, 2)
@@ -118,7 +113,7 @@ both('a failing message dies and is redriven', { visibilityMs: 1_000, maxReceive
   assert.equal([again.value, again.attempt, again.headers.trace], ['one', 1, '7'])
 })
 
-both('a FIFO group waits for its message in flight', { fifo: true }, async ([a, b, c]) => {
+promise('a FIFO group waits for its message in flight', { fifo: true }, async ([a, b, c]) => {
   for (const n of range(3)) await a.send(n, { groupId: 'g' })
   const first = await takeOne(b)
   assert.equal(await c.receive({ waitMs: 3_000 }), [])
@@ -126,7 +121,7 @@ both('a FIFO group waits for its message in flight', { fifo: true }, async ([a, 
   assert.equal(valuesOf(await takeAll(c, { runs: true })), [0, 1, 2])
 })
 
-both('a selector passes over other messages, and a purge removes them', {}, async ([a, b, c], world) => {
+promise('a selector passes over other messages, and a purge removes them', {}, async ([a, b, c], world) => {
   for (const n of range(6)) await a.send(n, { headers: { n: String(n) } })
   assert.equal(valuesOf(await takeAll(b, { where: 'n > 3' })), [4, 5])
   assert.is(await c.purge(), 4)
@@ -134,27 +129,27 @@ both('a selector passes over other messages, and a purge removes them', {}, asyn
   assert.equal(await b.receive(), [])
 })
 
-both('a full queue refuses', { maxLength: 2, overflow: 'reject-publish' }, async ([a, b]) => {
+promise('a full queue refuses', { maxLength: 2, overflow: 'reject-publish' }, async ([a, b]) => {
   for (const n of range(2)) await a.send(n)
   assert.is((await refusal(a.send(2))).code, 'QueueTooLong')
   assert.equal(valuesOf(await takeAll(b)), [0, 1])
   await a.send(3)
 })
 
-both('a full queue refuses the rest of a bulk', { maxLength: 5, overflow: 'reject-publish' }, async ([a, b], world) => {
+promise('a full queue refuses the rest of a bulk', { maxLength: 5, overflow: 'reject-publish' }, async ([a, b], world) => {
   await a.send(0)
   const bulk = world.peers[0].topic('jobs').publishMany(range(20, 1).map((value) => ({ value })))
   assert.is((await refusal(bulk)).code, 'QueueTooLong')
   assert.equal(sorted(valuesOf(await takeAll(b))), range(5))
 })
 
-both('a full queue drops its head', { maxLength: 2, keepDropped: true }, async ([a, b], world) => {
+promise('a full queue drops its head', { maxLength: 2, keepDropped: true }, async ([a, b], world) => {
   for (const n of range(5)) await a.send(n)
   await world.until(async () => (await b.stats()).dead === 3)
   assert.equal(sorted(valuesOf(await takeAll(b))), [3, 4])
 })
 
-both('consumers share messages from every kind of sender', {}, async ([a], world) => {
+promise('consumers share messages from every kind of sender', {}, async ([a], world) => {
   const [sender, ...workers] = world.peers
   const got = workers.map(() => [])
   for (const [i, worker] of workers.entries())
@@ -176,7 +171,7 @@ both('consumers share messages from every kind of sender', {}, async ([a], world
   assert.ok(got.every(({ length }) => length > 0))
 })
 
-both('a pause survives a power cut of all peers', {}, async ([a, b], world) => {
+promise('a pause survives a power cut of all peers', {}, async ([a, b], world) => {
   await a.send(0)
   const held = await takeOne(b)
   assert.equal(await a.configure({ paused: true }), { paused: true })
@@ -192,7 +187,7 @@ both('a pause survives a power cut of all peers', {}, async ([a, b], world) => {
   assert.is((await waiting).value, 1)
 })
 
-both('the back-off doubles up to its limit', { maxReceives: 0 }, async ([a, b], world) => {
+promise('the back-off doubles up to its limit', { maxReceives: 0 }, async ([a, b], world) => {
   await a.configure({ backoffMs: 1_000, backoffMaxMs: 4_000 })
   await a.send(0)
   let message = await takeOne(b)
@@ -205,7 +200,7 @@ both('the back-off doubles up to its limit', { maxReceives: 0 }, async ([a, b], 
   }
 })
 
-both('the topic of the queue shows its messages', {}, async ([a, b], world) => {
+promise('the topic of the queue shows its messages', {}, async ([a, b], world) => {
   const [, , reader] = world.peers
   const sent = await a.send(0)
   const [old, live] = [[], []]
@@ -220,8 +215,8 @@ both('the topic of the queue shows its messages', {}, async ([a, b], world) => {
   assert.equal([old[0].feed, old[0].index], [sent.feed, sent.index])
 })
 
-both('a commit acknowledges and sends', {}, async ([a, b], world, engine) => {
-  const results = world.peers[2].queue('results', { engine })
+promise('a commit acknowledges and sends', {}, async ([a, b], world) => {
+  const results = world.peers[2].queue('results')
   await results.stats()
   await a.send(1)
   await world.peers[1].commit({ ack: [await takeOne(b)], send: [{ queue: 'results', value: 2 }] })
@@ -229,19 +224,19 @@ both('a commit acknowledges and sends', {}, async ([a, b], world, engine) => {
   assert.is((await a.stats()).records, 0)
 })
 
-both('a deleted queue starts empty', {}, async ([a, b], world, engine) => {
+promise('a deleted queue starts empty', {}, async ([a, b], world) => {
   const [, , peer] = world.peers
   const names = async () => (await peer.queues()).map(({ name }) => name)
   await a.send('old')
   assert.equal([await names(), await peer.logs()], [['jobs'], []])
   await b.delete()
   await world.until(async () => (await names()).length === 0)
-  const again = peer.queue('jobs', { engine })
+  const again = peer.queue('jobs')
   await again.send('new')
   assert.equal(valuesOf(await takeAll(again)), ['new'])
 })
 
-both('the count of a long queue follows duplicates and acknowledgements', {}, async ([a], world) => {
+promise('the count of a long queue follows duplicates and acknowledgements', {}, async ([a], world) => {
   await a.send('first', { dedupId: 'x' })
   await fill(world, 140_000)
   assert.is((await a.stats()).records, 140_001)
@@ -258,7 +253,7 @@ both('the count of a long queue follows duplicates and acknowledgements', {}, as
   assert.is((await a.stats()).records, 131_002)
 })
 
-both(
+promise(
   'as in SQS, a FIFO group goes last after a timeout',
   { fifo: true, keepInFlight: true, visibilityMs: 1_000 },
   async ([a], world) => {
@@ -269,7 +264,7 @@ both(
   },
 )
 
-both('the back-off also applies while other peers receive', { maxReceives: 0 }, async ([a, b, c], world) => {
+promise('the back-off also applies while other peers receive', { maxReceives: 0 }, async ([a, b, c], world) => {
   await a.configure({ backoffMs: 4_000 })
   for (const queue of [b, c, b, c]) await queue.receive({ waitMs: 2_000 })
   for (const value of range(10)) await a.send(value)

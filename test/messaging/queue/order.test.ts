@@ -1,4 +1,4 @@
-/** A classic queue merges the feeds of its senders by their clocks. */
+/** A queue has one order, whatever the clocks of its senders say. */
 import * as assert from 'uvu/assert'
 import { simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
@@ -20,8 +20,7 @@ for (const [kind, options] of Object.entries(kinds))
           await send(world.peers[value % 3], value)
           await world.sleep(100)
         }
-        // The clock of b has moved the clock of a ahead, and only the disk of a remembers that.
-        await b.close()
+        await b.restart()
         for (const value of range(30, 30)) {
           if (value % 10 === 5) await a.crash().then(() => a.restart())
           await send(a, value)
@@ -33,7 +32,7 @@ for (const [kind, options] of Object.entries(kinds))
   )
 
 test(
-  'older messages that arrive behind a long backlog come first',
+  'a new queue takes the records of its topic in the order of their times',
   () =>
     simulate({ peers: 2 }, async (world) => {
       const [a, b] = world.peers

@@ -1,19 +1,17 @@
-/** What only a queue on a log promises. Faults hit each peer in turn, so that they also hit the leader. */
+/** What a queue promises under faults. Faults hit each peer in turn, so that they also hit the leader. */
 import * as assert from 'uvu/assert'
 import { GrapevineError } from '../../../node/base/errors.ts'
 import { limits } from '../../../node/base/limits.ts'
-import type { SentRecord } from '../../../node/messaging/lending/host.ts'
 import { simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
-import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
+import { countsOf, range, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
 
 const test = suite('queue')
-const log = { engine: 'log' }
 const unconfirmed = /^(ConfirmTimeout|NoMajority)$/
 
 test('a peer that is cut off neither confirms nor delivers', () =>
-  withQueue(log, async (queues, world) => {
+  withQueue({}, async (queues, world) => {
     for (const [i, peer] of world.peers.entries()) {
       const [alone, other] = [queues[i], queues[(i + 1) % 3]]
       await alone.send(i)
@@ -28,7 +26,7 @@ test('a peer that is cut off neither confirms nor delivers', () =>
   }))
 
 test('a receive ends with the reason of its signal, even if that is NoMajority', () =>
-  withQueue(log, async ([queue], world) => {
+  withQueue({}, async ([queue], world) => {
     const [stop, data] = [new AbortController(), { log: '', partition: 0, missing: [] }]
     const refused = refusal(queue.receive({ waitMs: 20_000, signal: stop.signal }))
     await world.sleep(1_000)
@@ -40,7 +38,7 @@ test('the first queue of a quiet cluster has three voters from its start', () =>
   simulate({ peers: 3 }, async (world) => {
     const [a, b] = world.peers
     await world.sleep(20_000)
-    await a.queue('jobs', log).send(1)
+    await a.queue('jobs').send(1)
     await a.wipe()
     assert.is((await takeOne(b.queue('jobs'))).value, 1)
   }))
@@ -48,10 +46,10 @@ test('the first queue of a quiet cluster has three voters from its start', () =>
 test('a queue that was created while a member was away gets three voters when the member is back', () =>
   simulate({ peers: 3 }, async (world) => {
     const [a, b, c] = world.peers
-    await a.queue('first', log).send(0)
+    await a.queue('first').send(0)
     await c.crash()
     await world.sleep(20_000)
-    await a.queue('jobs', log).send(1)
+    await a.queue('jobs').send(1)
     await c.restart()
     await world.sleep(10_000)
     await a.wipe()
@@ -59,7 +57,7 @@ test('a queue that was created while a member was away gets three voters when th
   }))
 
 test('after two orderly stops, the third peer confirms nothing', () =>
-  withQueue(log, async ([, , queue], world) => {
+  withQueue({}, async ([, , queue], world) => {
     const [a, b] = world.peers
     await a.close()
     await queue.send(1)
@@ -71,7 +69,7 @@ test('after two orderly stops, the third peer confirms nothing', () =>
   }))
 
 test('after the loss of two replicas, the error names the command that brings the messages back', () =>
-  withQueue(log, async ([queue], world) => {
+  withQueue({}, async ([queue], world) => {
     const [a, b, c] = world.peers
     await queue.send(1, { confirm: 2 })
     for (const peer of [b, c]) await peer.wipe()
@@ -84,7 +82,7 @@ test('after the loss of two replicas, the error names the command that brings th
   }))
 
 test('order, deduplication ids and receipts survive each crash', () => {
-  const options = { ...log, fifo: true, keepInFlight: true, visibilityMs: 600_000 }
+  const options = { fifo: true, keepInFlight: true, visibilityMs: 600_000 }
   return withQueue(options, async ([a], world) => {
     const send = (queue, n) => queue.send(n, { groupId: 'g', dedupId: `id${n}` })
     const first = await send(a, 0)
@@ -105,14 +103,14 @@ test('order, deduplication ids and receipts survive each crash', () => {
 })
 
 test('the length limit is exact for concurrent senders', () =>
-  withQueue({ ...log, maxLength: 10, overflow: 'reject-publish' }, async (queues) => {
+  withQueue({ maxLength: 10, overflow: 'reject-publish' }, async (queues) => {
     const outcomes = await Promise.allSettled(range(30).map((n) => queues[n % 3].send(n)))
     assert.is(outcomes.filter(({ reason }) => reason?.code === 'QueueTooLong').length, 20)
     for (const queue of queues) assert.equal(await countsOf(queue), { ready: 10, inFlight: 0, delayed: 0, dead: 0 })
   }))
 
 test('a standby consumer takes over within a second of a crash', () =>
-  withQueue({ ...log, maxReceives: 0 }, async ([a], world) => {
+  withQueue({ maxReceives: 0 }, async ([a], world) => {
     await a.configure({ singleActive: true })
     const holders = []
     for (const peer of world.peers)
@@ -133,7 +131,7 @@ test('a standby consumer takes over within a second of a crash', () =>
 test(
   'one delayed message does not keep the acknowledged messages on disk',
   () =>
-    withQueue({ ...log, codec: 'bytes' }, async ([a, b], world) => {
+    withQueue({ codec: 'bytes' }, async ([a, b], world) => {
       const body = Uint8Array.from({ length: 900_000 }, () => world.random() * 256)
       await a.send(Uint8Array.of(7), { delayMs: 200_000 })
       for (const _ of range(80)) {
@@ -151,76 +149,10 @@ test(
   { deadlineMs: 120_000 },
 )
 
-for (const victim of range(3))
-  test(`a migration survives the crash of peer ${victim}`, () =>
-    withQueue({ fifo: true }, async ([a, b, c], world) => {
-      const send = (queue, n) => queue.send(n, { groupId: 'g', dedupId: `id${n}` })
-      const sent = []
-      for (const n of range(60)) sent.push(await send([a, b, c][Math.floor(n / 20)], n))
-      await (await takeOne(b)).ack()
-      await (await takeOne(b)).nack()
-      const other = [a, b, c][(victim + 1) % 3]
-      const migrating = other.migrate()
-      await world.sleep(1_050)
-      await world.peers[victim].crash()
-      await world.peers[victim].restart()
-      await send(other, 60)
-      await migrating
-      await send(other, 0)
-      assert.is((await other.stats()).settings.engine, 'log')
-      const got = await takeAll(other, { runs: true })
-      assert.equal(valuesOf(got), range(60, 1))
-      assert.equal([got[0].attempt, got[0].feed, got[0].index], [2, sent[1].feed, sent[1].index])
-    }))
-
-test('after a migration, an old receipt fails, and one that a client derives from the old id works', () =>
-  withQueue({}, async ([a, b]) => {
-    await a.send(1)
-    const { receipt } = await takeOne(a)
-    await a.migrate()
-    assert.is((await refusal(a.byReceipt(receipt).ack())).code, 'LeaseLost')
-    const { id, attempt, fencingToken } = await takeOne(b)
-    await b.byReceipt(`${id}/${attempt}/${fencingToken}`).ack()
-    assert.is((await a.stats()).records, 0)
-  }))
-
-test('a migration waits for messages in flight, and does not end the last delivery of a message', () =>
-  withQueue({ maxReceives: 1 }, async ([a, b], world) => {
-    for (const n of range(2)) await a.send(n)
-    const [first] = [await takeOne(b), await takeOne(b)]
-    await Promise.all([a.migrate(), world.sleep(7_000).then(() => first.ack())])
-    assert.equal(valuesOf(await takeAll(a)), [1])
-  }))
-
-test('senders and consumers go on through a migration', () =>
-  withQueue({}, async ([a, , c], world) => {
-    const got = []
-    world.peers[1].run(async (peer) => {
-      for await (const job of peer.queue('jobs').consume()) {
-        got.push(job.value)
-        await job.ack()
-      }
-    })
-    const migrating = world.sleep(3_000).then(() => c.migrate())
-    for (const n of range(100)) await Promise.all([a.send(n), world.sleep(50)])
-    await migrating
-    await world.sleep(10_000)
-    assert.equal(sorted(got), range(100))
-  }))
-
-test('a namespace chooses the engine of its new queues only', () =>
-  withQueue({}, async ([old], world) => {
-    const [a, b] = world.peers
-    await a.namespaces.configure('/', { queueEngine: 'log' })
-    assert.is((await b.queue('new').stats()).settings.engine, 'log')
-    assert.is((await old.stats()).settings.engine, undefined)
-    assert.match((await refusal(b.queue('jobs', log).send(1))).message, 'grapevine queue migrate jobs')
-  }))
-
 test(
   'redeliveries of one message do not fill the disk',
   () =>
-    withQueue({ ...log, maxReceives: 0 }, async ([a], world) => {
+    withQueue({ maxReceives: 0 }, async ([a], world) => {
       // The simulation restores the limits when it ends.
       Object.assign(limits, { queueCompactBytesMin: 20_000, segmentBytesMin: 4_096 })
       await a.send('poison')
@@ -242,17 +174,21 @@ test(
   { deadlineMs: 60_000 },
 )
 
-test('after a migration, a duplicate has the id of its original', () =>
-  withQueue({}, async ([a], world) => {
-    const { feed, index } = await a.send('first', { dedupId: 'x' })
-    await a.migrate()
-    let first: SentRecord | undefined
-    world.peers[1].run(async (peer) => {
-      const queue = peer.queue('jobs')
-      first = await queue.duplicateOf(await queue.send('again', { dedupId: 'x' }), { dedupId: 'x' })
+test('a crash does not use up the attempts of messages beyond the concurrency', () =>
+  simulate({ peers: 1 }, async (world) => {
+    const [a] = world.peers
+    await a.topic('jobs').publishMany(range(2_000).map((value) => ({ value })))
+    const seen = new Set()
+    a.run(async (peer) => {
+      if (seen.size > 0) return
+      for await (const job of peer.queue('jobs', { maxReceives: 1 }).consume({ concurrency: 32 }))
+        if (seen.add(job.value).size <= 1_000) void job.ack()
     })
-    await world.until(() => first !== undefined)
-    assert.equal([first.feed, first.index], [feed, index])
+    await world.until(() => seen.size === 1_032)
+    await world.sleep(100)
+    await a.crash().then(() => a.restart())
+    for (const value of valuesOf(await takeAll(a.queue('jobs'), { waitMs: 15_000 }))) seen.add(value)
+    assert.is(seen.size, 2_000)
   }))
 
 test.run()
