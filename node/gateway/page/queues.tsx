@@ -9,7 +9,7 @@ import { known, Table } from './table.tsx'
 import { rate } from './text.ts'
 
 export function Queues() {
-  const queues = useInventory()?.queues.filter(({ engine }) => engine !== 'temporary')
+  const queues = useInventory()?.queues.filter(({ isTemporary }) => !isTemporary)
   return (
     <>
       <Title text="Queues">
