@@ -133,9 +133,16 @@ const ambient: [found: RegExp, instead: string][] = [
 ]
 /** What reaches for the real ones on behalf of all others. */
 const ambientAllowed = ['node/network/host/system.ts', 'node/storage/store/disk.ts']
-const purePolicies = ['policy.ts', 'scheduler.ts', 'chain.ts', 'judge.ts', 'slots.ts', 'liveness.ts', 'leases.ts']
-purePolicies.push('quorum.ts', 'roster.ts', 'progress.ts', 'backlog.ts', 'ready-queue.ts', 'duplicates.ts')
-purePolicies.push('delivery-order.ts', 'record-index.ts', 'queued-record.ts', 'prefetch.ts', 'confirm-policy.ts')
+const purePolicies = [
+  'policy.ts',
+  'scheduler.ts',
+  'chain.ts',
+  'judge.ts',
+  'roster.ts',
+  'progress.ts',
+  'diagnosis/backlog.ts',
+  'confirm-policy.ts',
+]
 const impure: [found: RegExp, instead: string][] = [
   [/\bprocess\./, 'an argument'],
   [/\basync\b|\bawait\b/, 'effects returned to the caller'],
@@ -327,7 +334,7 @@ test('node/ takes clock and randomness from its ports', () => {
 
 test('the pure policies have no clock, randomness, waiting or IO of their own', () => {
   const paths = sources.filter(
-    (path) => path.startsWith('node/') && purePolicies.includes(path.split('/').at(-1) ?? ''),
+    (path) => path.startsWith('node/') && purePolicies.some((name) => path.endsWith(`/${name}`)),
   )
   none(search(paths, [...ambient, ...impure]))
 })

@@ -1,5 +1,6 @@
 /** Parts for the adapters of protocols that push messages over a connection. */
 import type { PeerProcess } from '../helper/process.ts'
+import { createQueue } from '../helper/queue.ts'
 import { until } from '../helper/until.ts'
 import type { Client } from './protocol.ts'
 
@@ -7,7 +8,7 @@ export async function createQueueOn(
   { client }: PeerProcess,
   ...[name, { visibilityMs, maxReceives, dead }]: Parameters<Client['createQueue']>
 ): Promise<void> {
-  await client.queue(name, { visibilityMs, ...(dead && { maxReceives, deadLetter: dead }) }).browse({ max: 0 })
+  await createQueue(client.queue(name, { visibilityMs, ...(dead && { maxReceives, deadLetter: dead }) }))
 }
 
 /** Removes the first element of a list that fills up. Resolves with undefined after `waitMs`, or if `isLost`. */

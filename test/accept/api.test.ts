@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import WebSocket from 'ws'
 import { connectPeer, type Peer, type QueueRecord } from '../../node/index.ts'
 import type { PeerProcess } from '../helper/process.ts'
+import { createQueue } from '../helper/queue.ts'
 import { suite } from '../helper/suite.ts'
 import { acceptProtocol, type Client } from './protocol.ts'
 
@@ -29,7 +30,7 @@ class ApiClient implements Client {
 
   async createQueue(name: string, { visibilityMs, maxReceives, dead }: Parameters<Client['createQueue']>[1]) {
     const options = dead === undefined ? {} : { maxReceives, deadLetter: dead }
-    await this.#peer.queue(name, { codec: 'text', visibilityMs, ...options }).stats()
+    await createQueue(this.#peer.queue(name, { codec: 'text', visibilityMs, ...options }))
   }
 
   async send(queue: string, body: string) {

@@ -1,10 +1,10 @@
-/** A durable queue whose messages are in the slots of another peer. */
+/** A durable queue that is filled through one peer, and consumed through another. */
 import * as assert from 'uvu/assert'
 import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
 import { clientOf } from './client.ts'
 
-const test = suite('backlog on another peer')
+const test = suite('backlog through two peers')
 const story = (name, act) => test(name, () => withMesh(3, act), { deadlineMs: 60_000 })
 const texts = (count) => Array.from({ length: count }, (_, i) => String(i))
 
@@ -17,7 +17,7 @@ story('a consumer without a prefetch limit gets all messages, though it acknowle
   await mesh.until(() => greedy.got.length === 2_999, 30_000)
 })
 
-for (const [slow, whose] of ['lender', 'borrower'].entries())
+for (const [slow, whose] of ['sender', 'consumer'].entries())
   story(
     `a purge removes the messages that a consumer has returned, though the ${whose}'s disk is slow`,
     async (mesh) => {
@@ -37,16 +37,16 @@ for (const [slow, whose] of ['lender', 'borrower'].entries())
     },
   )
 
-story('the acknowledgement of a borrowed message waits for the disk, even if no replica confirms it', async (mesh) => {
+story('the acknowledgement of a message waits for the disks', async (mesh) => {
   const [a, b] = mesh.hosts.map((host) => clientOf(host))
   await a.declare('jobs', 'durable')
   await a.send('jobs', texts(2))
   await a.withQueue('jobs', async (queue) => (await queue.take()).ack())
-  const borrowed = await b.withQueue('jobs', (queue) => queue.take())
+  const taken = await b.withQueue('jobs', (queue) => queue.take())
   // A simulated sync takes at least half of `syncMs`.
   for (const { disk } of mesh.hosts) disk.slow({ operationMs: 0.05, syncMs: 8_000 })
   const began = Date.now()
-  await b.call(() => borrowed.ack())
+  await b.call(() => taken.ack())
   assert.ok(Date.now() - began >= 4_000, `after ${Date.now() - began} ms`)
 })
 

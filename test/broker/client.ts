@@ -24,8 +24,7 @@ export function clientOf(host, { user = anybody, namespace = '/' } = {}) {
     withQueue,
     declare: (name, kind, rules = {}) => {
       const all = { maxReceives: 0, keepPlace: true, deadLetter: 'drop', ...rules }
-      const engine = kind === 'log' ? { kind: 'durable', isStrict: true } : { kind }
-      return call(() => scope.queues.declare(name, { ...engine, rules: all, protocol: 'test', settings: {} }))
+      return call(() => scope.queues.declare(name, { kind, rules: all, protocol: 'test', settings: {} }))
     },
     exchange: (name, type, more = {}) => call(() => scope.exchanges.declare(name, { type }, { ...flags, ...more })),
     bind: (name, exchange, route = '') => withQueue(name, (queue) => queue.bind('bind', exchange, { route })),

@@ -1,4 +1,4 @@
-/** The priorities of consumers in a classic queue with message groups. All times are virtual. */
+/** The priorities of consumers in a queue with message groups. All times are virtual. */
 import * as assert from 'uvu/assert'
 import { sendHeaders } from '../../node/base/message/headers.ts'
 import { withMesh } from '../cluster/claim/mesh.ts'

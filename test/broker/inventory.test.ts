@@ -6,12 +6,9 @@ import { CreateQueueCommand, ReceiveMessageCommand, SQSClient } from '@aws-sdk/c
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
-import { limits } from '../../node/base/limits.ts'
 import { brokerOf } from '../../node/gateway/contract.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
-import { Lag } from '../../node/messaging/group/delivery/lag.ts'
 import { serve } from '../../node/serve.ts'
-import { SegmentLog } from '../../node/storage/store/log.ts'
 import { simulate } from '../../sim/index.ts'
 import { channelTo, endpointOf } from '../gateway/amqp091/endpoint.ts'
 import { addressesOf, codeOf, friendly, peerOf } from '../helper/mesh.ts'
@@ -114,8 +111,8 @@ test(
     const gateway = use(await startGateway({ peer: c }))
     const remote = use(await connectPeer({ api: gateway.address, token: gateway.token }))
     const held = async () =>
-      (await remote.inventory({ namespace: 'shop' })).queues.map(({ name, engine, ready, inFlight, consumers }) => [
-        `${name} ${engine} ${ready} ${inFlight}`,
+      (await remote.inventory({ namespace: 'shop' })).queues.map(({ name, ready, inFlight, consumers }) => [
+        `${name} ${ready} ${inFlight}`,
         ...consumers.map((each) => [
           each.peer,
           each.name,
@@ -125,9 +122,9 @@ test(
         ]),
       ])
     await eventually(held, [
-      ['empty classic 0 0'],
-      ['my jobs classic 3 2', [b.id, 'my jobs', '127.0.0.1', 2, 2]],
-      ['quorum log 3 2', [b.id, 'quorum', '127.0.0.1', 2, 2]],
+      ['empty 0 0'],
+      ['my jobs 3 2', [b.id, 'my jobs', '127.0.0.1', 2, 2]],
+      ['quorum 3 2', [b.id, 'quorum', '127.0.0.1', 2, 2]],
     ])
     const shop = await remote.inventory({ namespace: 'shop' })
     assert.equal([shop.logs, shop.subscriptions, shop.sessions, shop.schemas], [[], [], [], []])
@@ -172,9 +169,7 @@ test(
   { deadlineMs: 120_000 },
 )
 
-test('a count follows delays, acknowledgements and purges, and an unchanged queue is not read again', async ({
-  use,
-}) => {
+test('a count follows delays, acknowledgements and purges', async ({ use }) => {
   const peer = await peerOf(use)
   const queue = peer.queue('jobs')
   const counts = async () => {
@@ -190,70 +185,8 @@ test('a count follows delays, acknowledgements and purges, and an unchanged queu
   await job.ack()
   await eventually(counts, [9_999, 0, 1, true])
 
-  const { bySlot } = Lag.prototype
-  use(() => Object.assign(Lag.prototype, { bySlot }))
-  await eventually(async () => {
-    let scans = 0
-    Lag.prototype.bySlot = function (low) {
-      scans++
-      return bySlot.call(this, low)
-    }
-    await peer.metrics()
-    return scans
-  }, 0)
-
   await queue.purge()
   await eventually(counts, [0, 0, 0, false])
-})
-
-/** Calls `onRead` before each batch of the queue `jobs` is read. */
-function watchReads(use, onRead) {
-  const { at } = SegmentLog.prototype
-  use(() => Object.assign(SegmentLog.prototype, { at }))
-  SegmentLog.prototype.at = async function (offset) {
-    if (this.topic === 'jobs') await onRead(offset, this)
-    return at.call(this, offset)
-  }
-}
-
-test('a backlog that takes long to count has an estimate meanwhile', async ({ use }) => {
-  const peer = await peerOf(use)
-  for (const options of [{}, { delayMs: 600_000 }, {}, { delayMs: 600_000 }]) await peer.queue('jobs').send(1, options)
-  const slow = Promise.withResolvers()
-  use(() => slow.resolve())
-  watchReads(use, (offset) => offset >= 2 && slow.promise)
-  const counts = async () => {
-    const [{ ready, delayed, oldestAgeMs, isEstimate }] = (await peer.inventory()).queues
-    return [ready, delayed, oldestAgeMs !== undefined, isEstimate]
-  }
-  await eventually(counts, [3, 1, true, true])
-  await peer.queue('jobs').send(1)
-  assert.equal(await counts(), [4, 1, true, true])
-  slow.resolve()
-  await eventually(counts, [3, 2, true, undefined])
-})
-
-test('a long queue is not read again when its oldest segment is removed', async ({ use }) => {
-  const { segmentBytesMax } = limits
-  limits.segmentBytesMax = 100_000
-  use(() => Object.assign(limits, { segmentBytesMax }))
-  const peer = await peerOf(use)
-  for (const _ of values(60)) await Promise.all(values(1_000).map(() => peer.queue('jobs').send(crypto.randomUUID())))
-  const backlog = async () => (await peer.inventory()).queues.map(({ backlog, isEstimate }) => isEstimate ?? backlog)
-  const logs = new Set()
-  let middleReads = 0
-  watchReads(use, (offset, log) => {
-    logs.add(log)
-    if (offset > 20_000 && offset < 40_000) middleReads++
-  })
-  await eventually(backlog, [60_000])
-  assert.ok(middleReads > 0)
-  const [log] = logs
-  await log.retain({ beforeOffset: 10_000 }, Date.now())
-  assert.ok(log.startOffset > 0)
-  middleReads = 0
-  await eventually(backlog, [60_000 - log.startOffset])
-  assert.is(middleReads, 0)
 })
 
 test('the rates of a deleted log are forgotten', async ({ use }) => {
@@ -337,7 +270,7 @@ const inventoryOf = (peer) => new Promise((resolve) => peer.run(async (own) => r
 test('a full peer does not count as a copy while the others go on', () =>
   simulate({ peers: 3, seed: 1 }, async (world) => {
     const [a, b] = world.peers
-    await a.queue('jobs', { engine: 'classic' }).send(1)
+    await a.queue('jobs').send(1)
     await a.log('events', { partitions: 1 }).create()
     const copies = async () => {
       await world.sleep(10_000)
@@ -357,7 +290,7 @@ test('a peer that is cut off from the replicas reports no backlog, instead of 0'
   simulate({ peers: 5, seed: 1 }, async (world) => {
     const [a] = world.peers
     const names = Array.from({ length: 8 }, (_, at) => `jobs-${at}`)
-    for (const name of names) await a.queue(name, { engine: 'classic' }).send(1)
+    for (const name of names) await a.queue(name).send(1)
     for (const name of names) await a.log(`log-${name}`, { partitions: 1 }).create()
     await world.sleep(10_000)
     const last = world.peers.at(-1)

@@ -32,7 +32,6 @@ test(
     const shop = first.namespace('shop')
     await shop.topic('news').publish(1)
     await shop.queue('jobs').send(1)
-    await shop.queue('jobs').stats()
     await shop.exchange('orders', { type: 'fanout' })
     await shop.log('ledger').create()
     await first.users.add('ann')

@@ -1,4 +1,4 @@
-/** One suite of rules for the three engines of queues. Each step goes through another of three simulated peers. */
+/** One suite of rules for durable and temporary queues. Each step goes through another of three simulated peers. */
 import * as assert from 'uvu/assert'
 import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
@@ -8,7 +8,7 @@ const test = suite('rules')
 const toDead = { deadLetter: { route: 'dead' } }
 
 function forAllKinds(name, story) {
-  for (const kind of ['durable', 'temporary', 'log'])
+  for (const kind of ['durable', 'temporary'])
     test(
       `${kind}: ${name}`,
       () =>

@@ -33,10 +33,7 @@ test(
     const listed: QueueSummary[] = JSON.parse((await ok(queue('list', '--json'))).stdout.toString())
     assert.equal(
       listed.map(({ name, records, dead }) => [name, records, dead]),
-      [
-        ['jobs', 4, 0],
-        ['jobs.dead', 0, 0],
-      ],
+      [['jobs', 4, 0]],
     )
     const first = await ok(queue('receive', 'jobs', '--max', '2', '--wait', '20s', '--json'))
     const [urgent, one] = linesOf(first.stdout).map((line) => JSON.parse(line))
@@ -67,9 +64,9 @@ test(
     assert.match((await ok(queue('redrive', 'jobs'))).stderr, 'resent 1 dead letter')
     assert.match((await ok(queue('purge', 'jobs'))).stderr, 'removed 2')
 
-    const other = await queue('send', 'jobs', 'x', '--quorum')
+    const other = await queue('send', 'jobs', 'x', '--fifo')
     assert.is(other.code, 1)
-    assert.match(other.stderr, 'queue jobs exists with quorum false, but quorum true was requested:')
+    assert.match(other.stderr, 'queue jobs exists without `fifo`, which cannot change')
     assert.is((await queue('send', 'jobs', 'x', '--priority', '10')).code, 2)
     assert.is((await queue('send', 'jobs', 'x', '--delay', 'soon')).code, 2)
 
@@ -94,7 +91,13 @@ test(
     }
     const shown = (await ok(queue('set', 'jobs', '--max-length', '0'))).stdout.toString()
     assert.match(shown, /keep place +yes/)
-    assert.match(shown, /max length +0/)
+    assert.not.match(shown, /max length/)
+
+    await ok(queue('create', 'bare'))
+    assert.match((await ok(queue('create', 'bare'))).stderr, 'queue bare already exists')
+    const held = await ok(queue('set', 'bare', '--paused', '--keep-in-flight', '--json'))
+    assert.match(held.stdout.toString(), '"keepInFlight":true')
+    assert.is(JSON.parse((await ok(queue('set', 'bare', '--json'))).stdout.toString()).paused, true)
 
     // Its input stays open, and is not read to no purpose.
     const sending = peer.start(['queue', 'send', 'jobs'])

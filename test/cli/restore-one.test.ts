@@ -28,7 +28,7 @@ test(
     await jobs.send('usual', { headers: { from: 'ann' } })
     await jobs.send('urgent', { priority: 9 })
     await jobs.send('later', { delayMs: 3_600_000 })
-    const steps = shop.queue('steps', { fifo: true, engine: 'log' })
+    const steps = shop.queue('steps', { fifo: true })
     for (const step of [1, 2, 3]) await steps.send(step, { groupId: 'g' })
     await shop.topic('news').configure({ retention: { maxRecords: 1_000 } })
     await shop.topic('news').publishMany([{ value: 'a' }, { value: 'b' }])
@@ -57,11 +57,11 @@ test(
     const [urgent, usual] = await shop.queue('jobs').receive({ max: 2, waitMs: 20_000 })
     assert.equal([urgent.value, usual.value, usual.headers.from], ['urgent', 'usual', 'ann'])
     const copied = []
-    for await (const step of shop.queue('copy', { fifo: true }).consume()) {
+    for await (const step of shop.queue('copy').consume()) {
       await step.ack()
       if (copied.push(step.value) === 3) break
     }
-    assert.equal([copied, (await shop.queue('copy', { fifo: true }).stats()).settings.engine], [[1, 2, 3], 'log'])
+    assert.equal([copied, (await shop.queue('copy').stats()).settings.type], [[1, 2, 3], 'key-shared'])
     assert.equal(await valuesOf(shop.topic('news').subscribe({ from: 'earliest' }), 2), ['a', 'b'])
     assert.equal((await shop.topic('news').settings()).retention, { maxRecords: 1_000 })
     assert.equal(await firstOf(shop.log('orders').readRaw({ from: 'earliest' }), 1), original)

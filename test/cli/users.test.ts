@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import { certificates } from '../gateway/certificates.ts'
 import { Neighbourhood, ok } from '../helper/process.ts'
+import { createQueue } from '../helper/queue.ts'
 import { suite } from '../helper/suite.ts'
 
 const test = suite('cli')
@@ -36,7 +37,7 @@ test(
     const first = await up()
     await ok(first.run(['user', 'create', 'eye', '--read-only'], 'secret'))
     await first.client.queue('jobs').send(1)
-    await first.client.queue('jobs').stats()
+    await createQueue(first.client.queue('jobs'))
     await first.kill()
     const { remote } = (await up()).events[0] as unknown as { remote: string }
     const env = { GRAPEVINE_PASSWORD: 'secret', GRAPEVINE_CA: cert }

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import * as assert from 'uvu/assert'
 import { linesOf, main, Neighbourhood, ok } from '../helper/process.ts'
+import { createQueue } from '../helper/queue.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 
@@ -136,7 +137,7 @@ test(
   async (tools) => {
     const { client, run } = await setUp(tools)
     await client.log('accounts').create()
-    await client.queue('jobs').stats()
+    await createQueue(client.queue('jobs'))
     assert.match((await ok(run('pub accounts 1'))).stderr, /accounts is a log.*grapevine log append accounts/)
     assert.match((await ok(run('pub jobs 1'))).stderr, /jobs is a queue.*grapevine queue send jobs/)
     assert.is((await ok(run('pub news 1'))).stderr, 'published 1, confirmed 1\n')
@@ -153,7 +154,6 @@ else
     async (tools) => {
       const { peer, client } = await setUp(tools)
       const queue = client.queue('jobs')
-      await queue.stats()
       const purge = async (typed: string, option = '', name = 'jobs') => {
         await queue.send(1)
         const command = `'${process.execPath}' '${main}' queue purge ${name} ${option} --data '${peer.data}'`

@@ -56,7 +56,7 @@ test('consumers in other processes share the records with those of the peer, eac
   await until(() => by.size === 60, 15_000, 'all are handed out')
   assert.is(new Set(by.values()).size, 3)
   const status = await work(remote).status()
-  assert.equal([status.lag, status.members, status.slots.length], [0, [{ peer: local.id, slots: 64, silentMs: 0 }], 64])
+  assert.equal([status.lag, status.members.map(({ peer }) => peer)], [0, [local.id]])
   assert.is(status.settings.leaseMs, 10_000)
   await Promise.all(peers.slice(1).map((peer) => peer.drain()))
   await local.drain()
@@ -292,19 +292,19 @@ test('groups are listed with who is in them and how far they are, also by a peer
   await local.topic<number>('jobs').publishMany(numbers(5))
   const records = work(local).consume({ concurrency: 2 })
   await (await next(records)).ack()
-  await local.topic('other').group('standby', { type: 'failover', quorum: true }).status()
+  await local.topic('other').group('standby', { type: 'failover' }).status()
   const [first, second, ...more] = await until(async () => {
     const list = await remote.groups()
-    return list[0]?.members[0]?.slots === 64 && list.length === 2 ? list : undefined
+    return list[0]?.members.length === 1 && list.length === 2 ? list : undefined
   })
   assert.equal(more, [])
   const settings = (await work(local).status()).settings
-  const left = { lag: 4, inFlight: first?.inFlight, delayed: 0, redelivered: 0 }
-  assert.equal({ ...first, members: [] }, { topic: 'jobs', name: 'work', settings, members: [], slots: 64, ...left })
+  const left = { lag: 4, inFlight: first?.inFlight, delayed: 0, redelivered: 0, skipped: 0 }
+  assert.equal({ ...first, members: [] }, { topic: 'jobs', name: 'work', settings, members: [], ...left })
   assert.is(first?.members[0]?.peer, local.id)
   await next(records)
   await until(async () => (await remote.groups('jobs'))[0]?.inFlight === 1)
-  assert.equal([second?.topic, second?.name, second?.members, second?.slots], ['other', 'standby', [], 1])
+  assert.equal([second?.topic, second?.name, second?.members], ['other', 'standby', []])
   assert.equal(
     (await remote.groups('other')).map(({ name }) => name),
     ['standby'],
@@ -353,7 +353,7 @@ test('events of a group pass', async ({ use }) => {
   await local.topic<number>('jobs').publish(1)
   await until(async () => (await work(remote).status()).settings.leaseMs === 10_000)
   await (await next(work(remote).consume())).ack()
-  assert.match(JSON.stringify(await first), /"joined"|"slot-taken"/)
+  assert.match(JSON.stringify(await first), /"joined"/)
   await events.return?.()
 })
 

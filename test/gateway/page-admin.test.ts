@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert'
 import type { Peer } from '../../node/base/types.ts'
 import { barriers } from '../helper/browser.ts'
 import { acquainted, addressesOf, carried, peerOf } from '../helper/mesh.ts'
+import { createQueue } from '../helper/queue.ts'
 import { until } from '../helper/until.ts'
 import { browserSuite, button, looks, markup, open, said } from './console.ts'
 
@@ -40,7 +41,7 @@ test('the overview names an absent peer and its missing replicas, and only the s
   await acquainted([first, second, third])
   await first.topic('orders').publish(1)
   await first.queue('jobs').send('job')
-  await first.queue('jobs').stats()
+  await createQueue(first.queue('jobs'))
   await Promise.all(['orders', 'jobs'].map((name) => carried(first, name, 3)))
   const { page, wrong } = await open(tools, looks[0], [first])
   const health = page.getByRole('region', { name: 'Health' })
@@ -77,7 +78,7 @@ test('the overview names an absent peer and its missing replicas, and only the s
 test('an exchange is created, bound, searched for, published to, unbound and deleted', async (tools) => {
   const { peers, page, wrong, go } = await open(tools)
   const [here, there] = peers as [Peer, Peer]
-  await here.queue('paid').stats()
+  await createQueue(here.queue('paid'))
   await here.exchange('strays', { type: 'headers' })
   const orders = async () => (await there.exchanges()).find(({ name }) => name === 'orders')
   const routes = async () => (await orders())?.bindings.map(({ name, route }) => `${name} ${route}`)
@@ -128,9 +129,10 @@ test('a queue shows and changes its rules, and is not listed as a topic', async 
   const [here, there] = peers as [Peer, Peer]
   await here.topic('orders').publish(1)
   await here.exchange('retries', { type: 'fanout' })
+  // A queue has a topic only if that was there first, or is read.
+  await here.topic('jobs').publish('job')
   const jobs = here.queue('jobs', { maxReceives: 0, maxLength: 500, overflow: 'reject-publish' })
   await jobs.configure({ expiresMs: 5_400_000, deadLetterExchange: 'retries', unusedMs: 86_400_000 })
-  await jobs.send('job')
   await go('topics')
   await link(page, 'orders').waitFor()
   await page.getByLabel('Include the').waitFor()
@@ -153,13 +155,16 @@ test('a queue shows and changes its rules, and is not listed as a topic', async 
   await page.getByLabel('Single active consumer').check()
   await button(page, 'Save').click()
   await rule(`with the routing key ${markup}.`)
-  const rules = { deadLetterExchange: 'retries', deadLetterRoute: markup, unusedMs: 86_400_000, singleActive: true }
+  const rules = {
+    maxReceives: 0,
+    maxLength: 20,
+    overflow: 'reject-publish',
+    deadLetterExchange: 'retries',
+    deadLetterRoute: markup,
+    unusedMs: 86_400_000,
+    singleActive: true,
+  }
   await becomes(() => there.queue('jobs').configure(), rules)
-  const limits = async () =>
-    (await there.queues()).flatMap(({ name, settings }) =>
-      name === 'jobs' ? [settings.maxLength, settings.maxReceives, settings.overflow] : [],
-    )
-  await becomes(limits, [20, 0, 'reject-publish'])
   assert.equal(wrong, [])
 })
 
@@ -236,7 +241,7 @@ test('users, permissions, namespaces and quotas are managed on a phone', async (
   await ask(page, 'Delete this user…', 'Delete the user')
   await becomes(user, undefined)
 
-  await there.namespace('shop').queue('my jobs').stats()
+  await createQueue(there.namespace('shop').queue('my jobs'))
   await go('namespaces/shop')
   await link(page, 'my jobs').waitFor()
   await button(page, 'Delete this namespace…').click()

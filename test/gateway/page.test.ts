@@ -256,7 +256,6 @@ test('topics, groups, subscriptions and queues are created, set and deleted', as
   await until(async () => (await there.topics()).length === 0, 10_000, 'it is gone everywhere')
 
   await here.queue('jobs').send('job')
-  await here.queue('jobs').stats()
   await go('queues/jobs/settings')
   await page.getByLabel('Visibility timeout').fill('90')
   await button(page, 'Save').click()

@@ -11,6 +11,7 @@ import { decodeMap } from '../../node/gateway/jms/primitives.ts'
 import type { Peer } from '../../node/index.ts'
 import { serveMqtt } from '../../node/mqtt.ts'
 import { servePulsar } from '../../node/pulsar.ts'
+import { createQueue } from '../helper/queue.ts'
 import type { TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { connectTo, eventOf, inboxOf, senderOf } from './amqp10/client.ts'
@@ -66,7 +67,7 @@ export const stored = (queue: string) => storedNameOf(defaultNamespace, queue) a
 /** Most protocols create a queue by using it, and cannot give it rules. The JavaScript API adds them. */
 async function addRules(peer: Peer, queue: string, { deadLetter, expiresMs }: Rules = {}): Promise<string> {
   const options = deadLetter === undefined ? {} : { maxReceives: 1, deadLetter: stored(deadLetter) }
-  await peer.queue(stored(queue), options).browse({ max: 0 })
+  await createQueue(peer.queue(stored(queue), options))
   if (expiresMs !== undefined) await peer.queue(stored(queue)).configure({ expiresMs })
   return queue
 }

@@ -35,7 +35,6 @@ async function shopOf({ use }: TestTools) {
   await peer.users.setRights('other', '/', everything)
   const shop = peer.namespace('shop')
   await shop.queue('orders').send('secret')
-  await shop.queue('orders').stats()
   await shop.topic('news').publish('secret')
   await shop.topic('news').group('readers').seek('earliest')
   await shop.log('events').create()
@@ -149,9 +148,8 @@ test('looking at what does not exist creates nothing, and options do not get aro
   await peer.users.setRights('shop', 'shop', { read: '^(orders|news|a/#)$', write: '^(orders|router)$' })
   await peer.queue('unopened').send(1)
   const before = await stateOf(peer)
-  // If the peer has opened the queue by now, the refusal is a conflict.
   const asFifo = await ask('viewer', 'POST /v1/queue/stats', { queue: 'unopened', options: { fifo: true } })
-  assert.match(asFifo.text, /is refused|GroupConflict/)
+  assert.match(asFifo.text, /is refused/)
   const browsed = await ask('viewer', 'POST /v1/queue/browse', { queue: orders, options: {}, max: 0 })
   assert.is(browsed.text, '{"records":[]}')
   const absent = 'vhost-shop.absent'

@@ -237,8 +237,8 @@ test(
       () => one.queue('jobs', { visibilityMs: 1 }),
       (error: unknown) => isError(error, 'InvalidOption'),
     )
-    assert.is(await codeOf(one.queue('jobs').receive()), 'GroupConflict')
-    const fifo = one.queue('jobs', { fifo: true })
+    assert.is(await codeOf(one.queue('jobs', { fifo: false }).receive()), 'GroupConflict')
+    const fifo = one.queue('jobs')
     assert.is(await codeOf(fifo.send(1)), 'InvalidOption')
     assert.is(await codeOf(fifo.receive({ max: 0 })), 'InvalidOption')
     const stop = new AbortController()

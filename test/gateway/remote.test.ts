@@ -12,6 +12,7 @@ import { applyDefinitions, connectPeer, definitionsOf, startGateway } from '../.
 import { servePulsarAdmin } from '../../node/pulsar-admin.ts'
 import { handClock } from '../helper/clock.ts'
 import { meshOf, peerOf } from '../helper/mesh.ts'
+import { createQueue } from '../helper/queue.ts'
 import { refusal } from '../helper/refusal.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -86,8 +87,8 @@ test('a user works over TLS within its permissions and quotas, and its changes a
     'boss: POST /v1/users/password name="viewer"',
   ])
   await first.namespaces.configure('shop', { maxQueues: 2 })
-  await shop.queue('ann.second').stats()
-  assert.match((await refusal(shop.queue('ann.third').stats())).message, 'quota of 2 queues')
+  await shop.queue('ann.second').send(1)
+  assert.match((await refusal(shop.queue('ann.third').send(1))).message, 'quota of 2 queues')
   await first.namespaces.configure('shop', { maxBytesPerSecond: 1_000 })
   await jobs.send('x'.repeat(100_000))
   assert.match((await refusal(jobs.send(4))).message, 'quota of bytes per second')
@@ -99,8 +100,7 @@ test('a redrive moves only the chosen dead letters of a queue, a topic or a log'
   const peer = await peerOf(use)
   const { address, token } = use(await startGateway({ peer }))
   const client = use(await connectPeer({ api: address, token }))
-  const [queue, topic, log] = [client.queue('jobs', { engine: 'log' }), client.topic('news'), client.log('events')]
-  await client.queue('jobs.dead', { engine: 'log' }).stats()
+  const [queue, topic, log] = [client.queue('jobs'), client.topic('news'), client.log('events')]
   await log.create()
   for (const value of [1, 2, 3]) await Promise.all([queue.send(value), topic.publish(value), log.append(value)])
   const from = 'earliest'
@@ -186,7 +186,7 @@ test("a read-only user watches through RabbitMQ's and Pulsar's admin APIs, and c
   const ask = (authorization: string, url: string, method = 'GET') =>
     fetch(url, { method, headers: { authorization }, body: method === 'POST' ? '{}' : null })
   const read = async (url: string) => (await ask(basic('viewer'), url)).json()
-  await peer.namespace('shop').queue('orders').stats()
+  await createQueue(peer.namespace('shop').queue('orders'))
   await ask(basic('boss'), `${topics}/t`, 'PUT')
   await ask(basic('boss'), `${rabbit}/vhosts/new`, 'PUT')
   assert.equal(await read(`${rabbit}/whoami`), { name: 'viewer', tags: ['monitoring'] })

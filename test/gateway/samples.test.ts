@@ -50,7 +50,7 @@ test('the charts of incoming messages cover queues on logs', async ({ use }) => 
   const history = use(new History(apiBrokerOf(peer)))
   const hasRate = (subject, name) => history.of(subject).values[name]?.some((rate) => rate > 0)
   await until(async () => {
-    await peer.queue('jobs', { engine: 'log' }).send(1)
+    await peer.queue('jobs').send(1)
     return hasRate('total', 'sent') && hasRate('topic/jobs', 'published')
   }, 30_000)
   assert.not(hasRate('total', 'published'))

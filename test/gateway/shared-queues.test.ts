@@ -5,6 +5,7 @@ import * as assert from 'uvu/assert'
 import { serveRabbitmqApi } from '../../node/amqp.ts'
 import { connectPeer, startGateway } from '../../node/index.ts'
 import { codeOf, meshOf, peerOf } from '../helper/mesh.ts'
+import { createQueue } from '../helper/queue.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import * as amqp from './amqp091/endpoint.ts'
@@ -93,7 +94,7 @@ test(
     await sqs.queueIn(endpoint, 'of-sqs', { DelaySeconds: '0' })
     await everywhere('of-sqs', ({ delayMs }) => delayMs === 0)
     await channel.assertQueue('of-sqs', { maxLength: 1 })
-    await api.queue('early').stats()
+    await createQueue(api.queue('early'))
     const policy = {
       namespace: '/',
       name: 'short',
@@ -103,7 +104,7 @@ test(
       rules: { maxLength: 1 },
     }
     await api.broker.setPolicy('/', 'short', policy)
-    await api.queue('late').stats()
+    await createQueue(api.queue('late'))
     for (const name of ['of-sqs', 'early', 'late']) {
       await everywhere(name, ({ maxLength }) => maxLength === 1)
       for (const text of ['a', 'b', 'c']) await publish(name, text)
@@ -118,16 +119,14 @@ test('an exchange respects the length limit of a queue, also if another peer has
   const gateway = use(await startGateway({ peer }))
   const far = use(await connectPeer({ api: gateway.address, token: gateway.token }))
   const work = await peer.exchange('work', { type: 'fanout' })
-  const queues = ['classic', 'log'].map((engine) =>
-    peer.queue(engine, { engine, maxLength: 1, overflow: 'reject-publish' }),
-  )
-  for (const queue of queues) await queue.bind('work')
-  assert.is((await work.publish('taken')).queues, 2)
+  const queue = peer.queue('jobs', { maxLength: 1, overflow: 'reject-publish' })
+  await queue.bind('work')
+  assert.is((await work.publish('taken')).queues, 1)
   for (const publisher of [peer, far, other]) {
     const exchange = await publisher.exchange('work')
     assert.is(await exchange.publish('refused').catch(({ code }) => code), 'QueueTooLong')
   }
-  for (const queue of queues) assert.is((await queue.stats()).records, 1)
+  assert.is((await queue.stats()).records, 1)
 })
 
 test('a queue does not expire while a receiver waits', async ({ use }) => {
@@ -143,7 +142,7 @@ test('a request of SQS that waits gets no message once its user is removed', asy
   const peer = await peerOf(use)
   await peer.users.add('ann', { password: 'secret', sqs: true })
   await peer.users.setRights('ann', '/', { read: '.*' })
-  await peer.queue('jobs').stats()
+  await createQueue(peer.queue('jobs'))
   const { server } = await sqs.endpointOf(use, peer)
   const credentials = { accessKeyId: 'ann', secretAccessKey: 'secret' }
   const client = new SQSClient({ endpoint: server.endpoint, region: 'eu-west-1', credentials, maxAttempts: 1 })

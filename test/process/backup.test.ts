@@ -63,7 +63,7 @@ async function prepare(peer: Peer): Promise<void> {
   for (const route of ['eu.*', 'old.*']) await peer.queue('waiting').bind('shop', { route })
   for (const name of ['events', 'old-log']) await peer.log(name).create()
   await peer.log('old-log').append('old')
-  await peer.queue('quorum', { engine: 'log' }).send('kept')
+  await peer.queue('plain').send('kept')
   await peer.topic('old-topic').publish('old', { confirm: 2 })
   await peer.queue('old-queue').send('old', { confirm: 2 })
 }
@@ -165,8 +165,8 @@ test(
     assert.equal(
       [settings.topics, settings.queues],
       [
-        ['orders', 'prices', 'waiting', 'worked'],
-        ['quorum', 'waiting', 'worked'],
+        ['orders', 'prices'],
+        ['plain', 'waiting', 'worked'],
       ],
     )
 
@@ -190,7 +190,7 @@ test(
     await ok(all[2].run(['log', 'recover', '--yes']))
     for (const peer of all) await assertHas(peer, settings, backedUp)
     await assertWorks(all, backedUp)
-    assert.is((await all[1].client.queue('quorum').receive({ waitMs: patienceMs }))[0]?.value, 'kept')
+    assert.is((await all[1].client.queue('plain').receive({ waitMs: patienceMs }))[0]?.value, 'kept')
 
     await lose(all)
     await restore('a')

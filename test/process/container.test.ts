@@ -130,7 +130,7 @@ test(
     const up = (name, ...more) => here.up(name, ['--name', name, '--mesh', here.root, '--production', ...more])
     const [a, , , d] = await Promise.all(['a', 'b', 'c', 'd'].map((name) => up(name)))
     await ok(a.run(['wait', '--peers', '4']))
-    await ok(d.run(['queue', 'send', 'jobs', 'hello', '--quorum']))
+    await ok(d.run(['queue', 'send', 'jobs', 'hello']))
     await d.stop()
     await ok(a.run(['peer', 'delete', 'd']))
     // The peer learns of its removal from the cluster, and exits. Its supervisor then starts it again.

@@ -35,7 +35,6 @@ const kinds = {
   journal: 'journal/*',
   'topic segment': 'topics/news/*.seg',
   'log segment': 'topics/=0logs.*/*.seg',
-  'queue segment': 'topics/{classic,=0groups.classic.*}/*.seg',
   index: 'topics/*/*.idx',
   'topic name': 'topics/=2*/name',
   'all of state/': 'state',
@@ -93,8 +92,7 @@ class Cluster {
     const [first] = this.#others
     await first.log('events').create()
     await first.exchange('orders', { type: 'fanout' })
-    await first.queue('quorum', { engine: 'log' }).bind('orders')
-    await first.queue('classic').bind('orders')
+    await first.queue('jobs').bind('orders')
     await first.users.add('ann')
     await first.topic(longName).publish('long', { confirm: 2 })
     await first.topic('large').configure({ retention: { maxBytes: 8 * 2 ** 20 } })
@@ -166,15 +164,9 @@ class Cluster {
       (await client.users.list()).map(({ name }) => name),
       ['ann'],
     )
-    for (const name of ['quorum', 'classic'])
-      for (let value: unknown; value !== round; ) {
-        const [message] = await client.queue(name).receive({ waitMs: 20_000 })
-        assert.ok(message, `${name} has message ${round}`)
-        await message.ack()
-        value = message.value
-        // Only a classic queue may deliver an acknowledged message again after a crash.
-        if (name === 'quorum') assert.is(value, round)
-      }
+    const [message] = await client.queue('jobs').receive({ waitMs: 20_000 })
+    assert.is(message?.value, round)
+    await message.ack()
   }
 }
 

@@ -22,22 +22,21 @@ diskTest('on a full disk, queues are consumed and purged, also after a kill, and
   const disk = new FillableDisk(here.folderOf('a'))
   tools.use(() => disk.close())
   let peer = await here.up('a', ['--no-discovery'])
-  const engines = { classic: {}, log: { engine: 'log' }, junk: {} }
-  for (const [queue, options] of Object.entries(engines))
-    await Promise.all(Array.from({ length: 200 }, (_, id) => peer.client.queue(queue, options).send(id)))
-  const received = { classic: new Set(), log: new Set() }
+  const queues = ['jobs', 'junk']
+  for (const queue of queues)
+    await Promise.all(Array.from({ length: 200 }, (_, id) => peer.client.queue(queue).send(id)))
+  const ids = new Set()
   const consume = async (count) => {
-    for (const [queue, ids] of Object.entries(received))
-      while (ids.size < count) {
-        disk.fill(0)
-        const messages = await peer.client.queue(queue).receive({ max: 10, waitMs: 1_000 })
-        for (const { value } of messages) ids.add(value)
-        await Promise.all(messages.map((message) => message.ack()))
-      }
+    while (ids.size < count) {
+      disk.fill(0)
+      const messages = await peer.client.queue('jobs').receive({ max: 10, waitMs: 1_000 })
+      for (const { value } of messages) ids.add(value)
+      await Promise.all(messages.map((message) => message.ack()))
+    }
   }
   await consume(100)
   assert.is((await peer.run(['doctor'])).code, 1)
-  for (const queue of Object.keys(engines)) assert.is(await codeOf(peer.client.queue(queue).send(0)), 'StorageFull')
+  for (const queue of queues) assert.is(await codeOf(peer.client.queue(queue).send(0)), 'StorageFull')
   await ok(peer.run(['queue', 'purge', 'junk', '--yes']))
   await peer.kill()
   disk.fill(0)
@@ -46,7 +45,7 @@ diskTest('on a full disk, queues are consumed and purged, also after a kill, and
   assert.is((await peer.client.queue('junk').stats()).ready, 0)
   disk.free()
   await until(async () => (await peer.status()).state === 'open')
-  for (const queue of Object.keys(engines)) await peer.client.queue(queue).send(0)
+  for (const queue of queues) await peer.client.queue(queue).send(0)
 })
 
 diskTest('a command writes its compile cache only to a disk with room to spare', async (tools) => {

@@ -9,7 +9,7 @@ import { until } from '../helper/until.ts'
 const test = suite('process')
 const partitions = 19
 const ordersOn = ({ client }) => client.log('orders', { partitions, codec: 'bytes' })
-const jobsOn = ({ client }) => client.queue('jobs', { engine: 'log' })
+const jobsOn = ({ client }) => client.queue('jobs')
 const sumOf = (values) => values.reduce((sum, value) => sum + value)
 const offEven = (values) => {
   const mean = sumOf(values) / values.length

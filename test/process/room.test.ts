@@ -56,9 +56,9 @@ class Machine {
     }
   }
 
-  bytesIn(folder = ''): number {
+  bytesIn(): number {
     const sizeOf = (file: string) => statSync(join(this.data, file), { throwIfNoEntry: false })?.size ?? 0
-    return this.files.reduce((sum, file) => sum + (file.startsWith(folder) ? sizeOf(file) : 0), 0)
+    return this.files.reduce((sum, file) => sum + sizeOf(file), 0)
   }
 
   #answer<T>(): Promise<T> {
@@ -106,11 +106,7 @@ test(
     }
     const sizes = () => machines.map((machine) => machine.bytesIn())
     await until(() => Math.max(...sizes()) < folderBytesMax, waitMs, 'small folders')
-    const controlSizes = machines.map((machine) => machine.bytesIn(join('topics', '=0groups')))
-    console.log(
-      `${sent} jobs, ${inMiB([bytes])}: folders of ${inMiB(sizes())}, control topics of ${inMiB(controlSizes)}`,
-    )
-    assert.ok(Math.max(...controlSizes) < 8 * MiB)
+    console.log(`${sent} jobs, ${inMiB([bytes])}: folders of ${inMiB(sizes())}`)
     assert.equal((await worker.ask('done')).texts, [])
 
     await Promise.all(machines.map((machine) => machine.stop()))

@@ -31,7 +31,8 @@ function say(line: Record<string, unknown>): void {
 
 const [folder, join, text] = process.argv.slice(2) as [string, string, string]
 const { queues, concurrency, workMs } = JSON.parse(text) as WorkerOptions
-const peer = await createPeer({ data: folder, join: [join], discover: false })
+// Workers never return, so as members they would take the queues' majorities with them.
+const peer = await createPeer({ data: folder, role: 'guest', join: [join], discover: false })
 const all = Object.entries(queues).map(([name, queue]) => peer.queue<number>(name, queue).consume({ concurrency }))
 say({ type: 'ready' })
 await Promise.all(all.map(workOff))

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
-import { createPeer, limits, type QueueOptions } from '../../node/index.ts'
+import { createPeer, type QueueOptions } from '../../node/index.ts'
 import { random } from '../helper/random.ts'
 import { suite, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
@@ -32,14 +32,13 @@ const workMs = soak ? 10 : 250
 const keyCount = 100
 const options: QueueOptions = { maxReceives: 100, visibilityMs: 30_000 }
 const takeovers = 50
-/** Long enough for the one that is started instead to have its slots. */
+/** Long enough for the one that is started instead to hold jobs. */
 const takeoverEveryMs = 12_000
 /** Jobs that wait for a worker while takeovers are measured. */
 const waitingCount = 2_000
 /** Against hanging alone: a machine that runs much else takes several times as long as a calm one. */
 const deadlineMs = rounds * (soak ? 600_000 : 240_000)
-/** Of a takeover, beyond the lease. */
-const takeoverMs = 2_000
+const takeoverMs = 7_000
 
 class Crew {
   readonly steps: Step[] = []
@@ -106,14 +105,7 @@ class Crew {
       ({ value }) => value,
     )
     const twice = [...times].filter(([, each]) => each.length > 1).map(([value]) => value)
-    // Somebody who took as long as a lease to tell that it is done had lost it as well.
-    const doneAt = new Map(
-      this.steps.flatMap(({ type, value, worker, at }) => (type === 'done' ? [[`${value} ${worker}`, at]] : [])),
-    )
-    const isLost = ({ type, value, worker, at }: Step) =>
-      type === 'lost' ||
-      (type === 'acked' && at - (doneAt.get(`${value} ${worker}`) ?? at) > limits.groupLeaseMs - limits.groupBeatMs)
-    const lost = new Set(this.steps.filter(isLost).map(({ value }) => value))
+    const lost = new Set(this.steps.flatMap(({ type, value }) => (type === 'lost' ? [value] : [])))
     return { twice, inHands: new Set(this.kills.flatMap(({ values }) => [...values])), lost }
   }
 
@@ -137,7 +129,7 @@ test(
 /** Only in the long form: a machine that runs other tests besides would be what is measured. */
 if (soak) {
   test(
-    'what a killed worker had in hands others have within a lease and two seconds',
+    'what a killed worker had in hands others have within seven seconds',
     async ({ signal }) => {
       const folder = mkdtempSync(join(tmpdir(), 'grapevine-workers-'))
       await using peer = await createPeer({ data: join(folder, 'sender'), discover: false })
@@ -157,7 +149,7 @@ if (soak) {
           strikeAt += takeoverEveryMs
           // Of some that are killed nothing is done again: all of it was acknowledged.
           if (crew.takeovers().length >= takeovers) break
-          // The one that has been there for longest, and has its slots.
+          // The one that has been there for longest, and holds jobs.
           await crew.strike(() => 0)
         }
         judgeTakeovers(crew.takeovers())
@@ -257,7 +249,7 @@ function judgeTakeovers(taken: number[]): void {
   process.stdout.write(
     `    taken over after ${Math.round(median)} ms (median of ${taken.length}), ${Math.round(last)} ms (99 %)\n`,
   )
-  assert.ok(last <= limits.groupLeaseMs + takeoverMs, `taken over after ${last} ms`)
+  assert.ok(last <= takeoverMs, `taken over after ${last} ms`)
 }
 
 /**

@@ -15,13 +15,12 @@ const item = {
 const snapshot = {
   ...filled('friends topics shortfalls', [item]),
   status: { ...item, bytes: filled('stored sent received', 1), serves: [{ ...item, clients: [item] }] },
-  slots: [{ topic: 'any', group: 'any', held: 1 }],
   links: ['hub', 'site'].map((role) => ({
     ...{ ...item, role, state: 'any' },
     flows: [{ ...item, flow: 'queue:any', direction: role === 'hub' ? 'out' : 'in' }],
   })),
   inventory: {
-    ...filled('queues logs sessions quotas', [{ ...item, engine: 'log' }]),
+    ...filled('queues logs sessions quotas', [item]),
     subscriptions: ['group', 'log-group', 'subscription'].map((kind) => ({ ...item, kind })),
     peers: [{ ...item, state: 'running', disk: item, resources: [item], expiries: [item] }],
   },

@@ -11,6 +11,8 @@ export interface MemberOptions {
   data: string
   listen: string
   join: string[]
+  /** The release puts a queue on a log only if it is asked to. */
+  isReleased: boolean
 }
 
 /** `sent`: confirmed. `placed`: appended, with the offset. `heard`: read here. `did`, `done`: begun, acknowledged. */
@@ -25,12 +27,12 @@ const say = (type: MemberLine['type'], of: MemberLine['of'] = 'topic', value = '
 }
 
 const [entry = '', text = ''] = process.argv.slice(2)
-const { name, listen, ...place } = JSON.parse(text) as MemberOptions
+const { name, listen, isReleased, ...place } = JSON.parse(text) as MemberOptions
 const { createPeer } = (await import(pathToFileURL(entry).href)) as typeof import('../../node/index.ts')
 const peer = await createPeer({ ...place, mesh: 'upgrade', listen: [listen], discover: false, confirmTimeoutMs: 5_000 })
 const topic = peer.topic<string>('readings')
 const log = peer.log<string>('ledger')
-const onLog = () => peer.queue<string>('payments', { engine: 'log' })
+const onLog = () => peer.queue<string>('payments', isReleased ? { engine: 'log' } : {})
 let isQuiet = false
 let isStopping = false
 

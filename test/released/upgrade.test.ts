@@ -121,7 +121,13 @@ async function upgrade(released: string, way: Way, { dir, use }: TestTools): Pro
   const members: Member[] = []
   const start = (at: number, entry: string): Promise<void> => {
     const name = 'abc'[at]
-    const options = { name, data: join(folder, name), listen: addresses[at], join: addresses }
+    const options = {
+      name,
+      data: join(folder, name),
+      listen: addresses[at],
+      join: addresses,
+      isReleased: entry === released,
+    }
     const member = new Member(entry, options, join(folder, `${name}.${runs[at].length}`))
     use(() => member.kill())
     runs[at].push(member)

@@ -91,7 +91,6 @@ test(
     await incident('dead-letters', /^Queue poison has 1 dead letter/, advised())
 
     for (const value of [1, 2, 3, 4]) await far.queue('short', { maxLength: 5 }).send(value)
-    await far.queue('short').stats()
     await incident('queue-full', /^Queue short has 4 of at most 5/, advised('100'))
 
     const log = far.log('orders')

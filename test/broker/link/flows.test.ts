@@ -1,5 +1,6 @@
 /** What a link carries, and how it keeps each message through outages. */
 import * as assert from 'uvu/assert'
+import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
 import { collect, drain, link, linked, numbers, reaches, recordsOf, summaryOf, valuesOf } from './kit.ts'
 
@@ -78,7 +79,7 @@ test('messages whose confirmations were lost are stored once, even an hour later
 
 test('a full destination makes its flow wait, says why, and holds up no other flow', () =>
   linked({}, async (world, [hub], [site]) => {
-    await hub.queue('orders', { engine: 'log', maxLength: 5, overflow: 'reject-publish' }).stats()
+    await hub.queue('orders', { maxLength: 5, overflow: 'reject-publish' }).stats()
     await site.queue('orders', { visibilityMs: 1_000, maxReceives: 1 }).stats()
     await link(world, hub, site, { in: ['queue:orders', 'queue:other'] })
     await sendAll(site.queue('orders'), numbers(40))
@@ -182,26 +183,24 @@ test('a rate limit slows a link, and loses nothing', () =>
     assert.is((await drain(hub, 'orders')).length, 400)
   }))
 
-for (const engine of ['log', 'classic'])
-  test(`other peers take a link over on both sides${engine === 'log' ? ', in order' : ''} (${engine})`, () =>
-    linked({ hubs: 3, sites: 3 }, async (world, hubs, sites) => {
-      await sites[0].queue('orders', { engine }).stats()
-      await link(world, hubs[0], sites[0], { in: ['queue:orders'], bytesPerSecond: 2_000 })
-      await sendAll(sites[0].queue('orders'), numbers(5_000))
-      for (const peers of [sites, hubs, sites]) {
-        await world.sleep(3_000)
-        const { peer: id } = await summaryOf(peers[0])
-        const owner = peers.find((peer) => peer.id === id)
-        await owner.crash('power')
-        const other = peers.find(({ running }) => running)
-        await world.until(async () => ![undefined, id].includes((await summaryOf(other)).peer))
-        await owner.restart()
-      }
-      await hubs[0].links.configure('shop', { bytesPerSecond: null })
-      const values = valuesOf(await drain(hubs[1], 'orders', 40_000))
-      // A classic queue on several peers keeps no order through failures.
-      assert.equal(engine === 'log' ? values : values.toSorted((a, b) => a - b), numbers(5_000))
-    }))
+test('other peers take a link over on both sides, in order', () =>
+  linked({ hubs: 3, sites: 3 }, async (world, hubs, sites) => {
+    await createQueue(sites[0].queue('orders'))
+    await link(world, hubs[0], sites[0], { in: ['queue:orders'], bytesPerSecond: 2_000 })
+    await sendAll(sites[0].queue('orders'), numbers(5_000))
+    for (const peers of [sites, hubs, sites]) {
+      await world.sleep(3_000)
+      const { peer: id } = await summaryOf(peers[0])
+      const owner = peers.find((peer) => peer.id === id)
+      await owner.crash('power')
+      const other = peers.find(({ running }) => running)
+      await world.until(async () => ![undefined, id].includes((await summaryOf(other)).peer))
+      await owner.restart()
+    }
+    await hubs[0].links.configure('shop', { bytesPerSecond: null })
+    const values = valuesOf(await drain(hubs[1], 'orders', 40_000))
+    assert.equal(values, numbers(5_000))
+  }))
 
 test('a binding stores the subjects in its log once, through failovers', () =>
   linked({ hubs: 3, sites: 0 }, async (world, peers) => {

@@ -17,7 +17,7 @@ test(
     await holder.log('orders', { partitions: 2, replicas: 1 }).create()
     await holder.log('orders').append('first', { partition: 1 })
     await holder.topic('news').publish('today')
-    await holder.queue('jobs', { engine: 'log' }).send('job')
+    await holder.queue('jobs').send('job')
     const peer = await peerOf(use, { data: dir(), role: 'guest', keep: 0, join: await addressesOf(holder) })
     await until(
       async () => (await peer.logs()).length === 1 && (await peer.topics()).some(({ name }) => name === 'news'),

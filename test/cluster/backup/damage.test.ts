@@ -49,7 +49,7 @@ for (const [what, harm] of [
         3,
         async ({ world, hosts: [a, , c], until }) => {
           await on(a, async (peer) => {
-            await peer.queue('billing', { engine: 'log' }).send('first')
+            await peer.queue('billing').send('first')
             await peer.exchange('orders', { type: 'direct' })
             await peer.queue('billing').bind('orders', { route: 'new' })
           })

@@ -88,7 +88,7 @@ for (const size of [1, 3])
         for (let more = 1; more < size; more++) await add({ join: [first] })
         await world.sleep(3_000)
         await on(first, async (peer) => {
-          const jobs = peer.queue('jobs', { engine: 'log' })
+          const jobs = peer.queue('jobs')
           for (const job of ['done', 1, 2]) await jobs.send(`${side} ${job}`)
           await (await jobs.receive({ waitMs: 5_000 }))[0].ack()
           await peer.log('ledger').create()

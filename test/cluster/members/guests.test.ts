@@ -66,26 +66,10 @@ for (const count of [2, 3, 4])
       await world.sleep(1_000)
       await work(hub)
       await on(hub, (peer) => peer.log('other').create())
-      assert.is((await hub.peer.topics()).find(({ name }) => name === 'mails').records, 3)
+      assert.is((await on(hub, (peer) => peer.queue('mails').stats())).records, 3)
       await restart(shop, { role: 'peer' })
       await until(async () => (await guestsOf(hub)).length === 0 && (await membersOf(hub)).length === count)
     }))
-
-test('a quorum group whose only voter ran in memory goes on when that peer is removed by its id', () =>
-  withMesh(1, async ({ world, hosts: [hub], add }) => {
-    const next = (host) =>
-      on(host, (peer) =>
-        peer.topic('news').group('g', { quorum: true, from: 'earliest' }).consume()[Symbol.asyncIterator]().next(),
-      )
-    const app = await add({ ephemeral: true })
-    const { id } = app.peer
-    await on(hub, (peer) => peer.topic('news').publish(1))
-    await next(app)
-    app.crash('killed')
-    await world.sleep(5_000)
-    await on(hub, (peer) => peer.removePeer(id, { force: true }))
-    assert.is((await Promise.race([next(hub), world.sleep(90_000)]))?.value.value, 1)
-  }))
 
 test('a member stays a member while a temporary guest uses its directory', () =>
   withMesh(2, async ({ world, hosts: [a, b] }) => {

@@ -105,7 +105,7 @@ for (const victim of [0, 1])
       2,
       async (world) => {
         await world.peers[victim].crash()
-        await world.peers[1 - victim].queue('classic').send('alone')
+        await world.peers[1 - victim].queue('jobs').send('alone')
         const late = await world.addPeer({ ephemeral: true, machine: 'laptop' })
         await write(late, 'after')
         await assertHas(late, ['before', 'after'])

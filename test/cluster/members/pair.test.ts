@@ -97,7 +97,7 @@ for (const victim of [0, 1])
     withPair(laptop, async (world) => {
       const survivor = world.peers[1 - victim]
       await world.peers[victim].crash()
-      await survivor.queue('classic').send('alone')
+      await survivor.queue('jobs').send('alone')
       await world.sleep(10_000)
       const heir = await world.addPeer(laptop[0])
       await write(heir, 'after')

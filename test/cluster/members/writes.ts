@@ -1,20 +1,19 @@
 /** One write of each kind, for the tests of what a confirmation means. The peers are those of `simulate()`. */
 import * as assert from 'uvu/assert'
+import { createQueue } from '../../helper/queue.ts'
 import { refusal } from '../../helper/refusal.ts'
-
-const queues = { classic: {}, quorum: { engine: 'log' } }
 
 export async function setUp(peer) {
   await peer.log('ledger', { partitions: 2 }).create()
   await peer.exchange('orders', { type: 'fanout' })
-  for (const [name, options] of Object.entries(queues)) await peer.queue(name, options).stats()
+  await createQueue(peer.queue('jobs'))
   await peer.queue('routed').bind('orders')
 }
 
 const writesOf = (peer, value) => [
   peer.publish('news', value),
   ...[0, 1].map((partition) => peer.log('ledger').append(value, { partition })),
-  ...Object.keys(queues).map((name) => peer.queue(name).send(value)),
+  peer.queue('jobs').send(value),
   peer.exchange('orders', { type: 'fanout' }).then((orders) => orders.publish(value)),
 ]
 
@@ -42,7 +41,7 @@ export async function assertHas(peer, values) {
       if (record.offset === offset) break
     }
   }
-  for (const name of [...Object.keys(queues), 'routed']) {
+  for (const name of ['jobs', 'routed']) {
     found[name] = []
     for (;;) {
       const some = await peer.queue(name).receive({ max: 10, waitMs: 15_000 })

@@ -9,7 +9,7 @@ const test = suite('amqp')
 const quorum = { 'x-queue-type': 'quorum' }
 
 test(
-  'a quorum queue keeps its dead letters until a queue takes them, and a namespace can opt out',
+  'a quorum queue keeps its dead letters until a queue takes them',
   async ({ use, dir }) => {
     const a = await peerOf(use, { data: dir(), expectPeers: 3 })
     const join = await addressesOf(a)
@@ -25,20 +25,16 @@ test(
     there.reject((await received(there, 'jobs', 1))[0], false)
     await until(async () => (await c.queue('jobs').stats()).delayed === 1, 30_000, 'the dead letter waits')
 
-    await a.namespaces.configure('/', { queueEngine: 'classic' })
     await here.assertExchange('failed', 'fanout')
     await here.assertQueue('failures', { arguments: quorum })
     await here.bindQueue('failures', 'failed', '')
     assert.equal(textsOf(await received(there, 'failures', 1)), ['bad'])
-    const engineOf = async (name) => (await a.queue(name).stats()).settings.engine
-    assert.equal([await engineOf('jobs'), await engineOf('failures')], ['log', undefined])
   },
   { deadlineMs: 90_000 },
 )
 
 test('a dead letter that waits for one full queue reaches its other queues once', async ({ use }) => {
   const endpoint = await endpointOf(use)
-  await endpoint.peer.namespaces.configure('/', { queueEngine: 'log' })
   const channel = await channelTo(use, endpoint)
   const overflow = 'reject-publish'
   for (const [name, options] of Object.entries({

@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import { api } from '../../../node/gateway/http/api/api.ts'
 import { definitionsOf } from '../../../node/index.ts'
+import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
 import { Client } from '../openwire/client.ts'
 import { inputOf, ownerId, tables } from './operations.ts'
@@ -39,7 +40,7 @@ test(
     const parameters = [{ kind: 'userTags', names: ['ann'], value: ['management'] }]
     const { peer, base, listen } = await start(use, { ann, owner: everything }, { ...theirs, parameters })
     await peer.queue('theirs').send('private')
-    await peer.queue('theirs').stats()
+    await createQueue(peer.queue('theirs'))
     await peer.queue('theirs').bind('theirs')
     await peer.log('theirs').append('private')
     await peer.schemas().register('theirs-value', { format: 'avro', schema: '"int"' })
@@ -72,9 +73,7 @@ test(
     const routes = Object.keys(api).filter((route) => typeof api[route].needs === 'function')
     for (const user of ['ann', 'bob']) {
       if (user === 'bob') await peer.users.setQuota('/', { maxQueues: 1 })
-      const tried = routes.filter(
-        (each) => user === 'ann' || !/delete|migrate|terminate|create|declare|\/bind-log/.test(each),
-      )
+      const tried = routes.filter((each) => user === 'ann' || !/delete|terminate|create|declare|\/bind-log/.test(each))
       const onLogs = tried.filter((route) => 'log' in inputOf(route, 'theirs'))
       await Promise.all(onLogs.map((route) => ask(base, user, route, inputOf(route, 'theirs', { log: 'new-log' }))))
       for (const route of tried) {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { connectOptions, messageOptions, subscribeOptions } from '../../../node/gateway/mqtt/options.ts'
 import { testEffects } from '../../helper/effects.ts'
+import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
 import { clusterOf, durable } from './client.ts'
 
@@ -81,7 +82,7 @@ testEffects(test, connectOptions, prepare, {
   requestProblemInformation: [
     false,
     probe(async ({ given, name, peer, connect }) => {
-      await peer.queue(name).browse({ max: 0 })
+      await createQueue(peer.queue(name))
       await peer.subjects().bind(name, name)
       await peer.schemas().register(`${name}-value`, { format: 'json', schema: { type: 'number' } })
       await peer.schemas().setRequired(name, true)

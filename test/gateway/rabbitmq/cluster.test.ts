@@ -31,16 +31,16 @@ function send(channel, exchange, key, text, options) {
 const countOf = async (channel, queue) => (await channel.checkQueue(queue)).messageCount
 
 test(
-  'the statistics count each message once, on every engine and for every sender',
+  'the statistics count each message once, in every kind of queue and for every sender',
   async ({ use }) => {
     const { a, b, get } = await clusterOf(use)
     const [sender, worker] = [await channelTo(use, a), await channelTo(use, b)]
-    await a.peer.queue('log', { engine: 'log' }).send(0)
+    await a.peer.queue('native').send(0)
     await sender.assertQueue('classic')
     await a.peer.queue('classic').send(0)
     await sender.assertQueue('brief', { durable: false, autoDelete: true })
     await send(sender, '', 'brief', '0')
-    const queues = ['classic', 'log', 'brief']
+    const queues = ['classic', 'native', 'brief']
     for (const queue of queues) await sender.bindQueue(queue, 'amq.fanout', '')
     for (const text of '123') await send(sender, 'amq.fanout', '', text)
     await send(sender, 'amq.direct', '', 'lost')
@@ -201,7 +201,7 @@ test(
 )
 
 test(
-  'in a classic queue, a consumer gets messages only while the consumers with a higher priority are full',
+  'a consumer gets messages only while the consumers with a higher priority are full',
   async ({ use }) => {
     const { a, b } = await clusterOf(use)
     for (const [at, [high, low]] of [
@@ -219,13 +219,9 @@ test(
         for (let i = 0; i < count; i++) await send(second, '', queue, 'job')
         await until(() => held.length + others.length === before + count, 30_000)
       }
-      // The peers need a moment to hear of each other's consumers.
-      await until(async () => {
-        first.ackAll()
-        held.length = others.length = 0
-        await sendAll(9)
-        return others.length === 0
-      }, 30_000)
+      await first.checkQueue(queue)
+      await sendAll(9)
+      assert.is(others.length, 0)
       await sendAll(11)
       assert.equal([held.length, others.length], [10, 10])
       first.ackAll()
@@ -262,15 +258,13 @@ test(
 test(
   'a peer that does not store a queue lists its messages too',
   async ({ use }) => {
-    const peers = await meshOf(use, 3, { keep: 1 })
-    for (const peer of peers) await friendly(peer, 2)
-    // The last peer stores about half of the queues, chosen by chance, and must lack one.
+    const peers = await meshOf(use, 4)
+    for (const peer of peers) await friendly(peer, 3)
+    // Each peer stores about three quarters of the queues, chosen by chance, and must lack one.
     const names = [...'abcdefghijklmnopqrstuvwxyz']
     for (const name of names) await peers[0].queue(name).send(0)
-    for (const name of names) await peers[0].queue(name).stats()
     const ask = await apiOf(use, { peer: peers[2] })
     await until(async () => (await peers[2].queues()).length === names.length)
-    assert.ok((await peers[2].queues()).some(({ ready }) => ready === undefined))
     const counts = async () => (await ask('GET', '/queues'))[1].map(({ messages }) => messages).join('')
     await until(async () => (await counts()) === '1'.repeat(names.length), 20_000)
   },
@@ -315,7 +309,7 @@ test(
     await high.prefetch(3)
     for (const singleActive of [false, true]) {
       const [queue, got] = [`jobs-${singleActive}`, []]
-      await a.peer.queue(queue, { engine: 'log' }).configure({ singleActive })
+      await a.peer.queue(queue).configure({ singleActive })
       await low.consume(queue, () => got.push('low'))
       await high.consume(queue, () => got.push('high'), { priority: 5 })
       await high.checkQueue(queue)

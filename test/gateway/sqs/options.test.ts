@@ -158,7 +158,6 @@ test('a new delay that would apply to the waiting messages of a FIFO queue is re
 test('any peer repeats the answer to a receive attempt', async ({ use }) => {
   const peers = await meshOf(use, 3)
   for (const peer of peers) await friendly(peer, 2)
-  await peers[0].namespaces.configure('/', { queueEngine: 'log' })
   const [a, b] = [await sqsOf(use, peers[0]), await sqsOf(use, peers[1])]
   const { QueueUrl } = await a.createQueue({
     QueueName: 'jobs.fifo',

@@ -1,5 +1,6 @@
 import * as assert from 'uvu/assert'
 import { acquainted, meshOf } from '../../helper/mesh.ts'
+import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
 import { endpointOf as amqpEndpointOf, channelTo } from '../amqp091/endpoint.ts'
 import { frameOf, type Received, StompClient, serverOf } from './client.ts'
@@ -148,7 +149,7 @@ test("selectors see the sender's priority and the id that a browser shows, in ev
   const channel = await channelTo(use, await amqpEndpointOf(use, server.peer))
   await channel.assertQueue('quorum', { arguments: { 'x-queue-type': 'quorum' } })
   await channel.assertQueue('ranked', { maxPriority: 3 })
-  await server.peer.queue('logged', { engine: 'log' }).stats()
+  await createQueue(server.peer.queue('logged'))
   const client = await StompClient.to(use, server)
   for (const destination of ['/queue/quorum', '/queue/ranked', '/queue/logged']) {
     for (const priority of '459') await client.ask('SEND', { destination, priority }, priority)

@@ -10,6 +10,7 @@ import { brokerOf } from '../../../node/gateway/contract.ts'
 import { connectPeer, startGateway } from '../../../node/index.ts'
 import { serve } from '../../../node/serve.ts'
 import { acquainted, codeOf, eventsOf, meshOf, peerOf } from '../../helper/mesh.ts'
+import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { connectTo, inboxOf, senderOf } from '../amqp10/client.ts'
@@ -272,7 +273,7 @@ test('limits on routing keys also hold for subjects in the HTTP API and in the d
   await feedSubjects(parameters, '/')
   const [{ address }, mqtt] = [use(await startGateway({ peer, oidc })), await addressOf(use, peer, 'mqtt', { oidc })]
   const token = await provider.sign(scopesOf('read:*/*/{sub}.*', 'write:*/*/{sub}.*', 'configure:*/*'))
-  await peer.queue('mine').stats()
+  await createQueue(peer.queue('mine'))
   for (const password of [token, 'secret']) {
     const subjects = use(await connectPeer({ api: `http://${address}`, user: 'app', password })).subjects()
     const device = await connectAsync(`mqtt://${mqtt}`, { username: 'app', password, protocolVersion: 5 })

@@ -29,35 +29,34 @@ async function pushFindingsOf(peer) {
   )
 }
 
-for (const engine of ['classic', 'log'])
-  test(
-    `a ${engine} FIFO queue is pushed in order and with the same ids, while peers are killed and restarted`,
-    () =>
-      withShop({}, async (world, shop) => {
-        const queueOn = (peer) => peer.queue('orders', { engine, fifo: true })
-        const [first] = world.peers
-        await queueOn(first).push(url)
-        shop.reply = ({ value }) => (value === 3 ? new Promise(() => {}) : 200)
-        for (let value = 0; value < 6; value++) await queueOn(first).send(value, { groupId: 'one' })
-        await world.until(() => shop.requests.length === 4)
-        await world.sleep(1_000)
-        shop.reply = () => 200
-        await world.peer(shop.requests[3].peer).crash()
-        await world.until(() => shop.requests.length === 7)
-        assert.equal(
-          shop.requests.map(({ value }) => value),
-          [0, 1, 2, 3, 3, 4, 5],
-        )
-        assert.equal([shop.requests[4].id, new Set(shop.requests.map(({ id }) => id)).size], [shop.requests[3].id, 6])
+test(
+  'a FIFO queue is pushed in order and with the same ids, while peers are killed and restarted',
+  () =>
+    withShop({}, async (world, shop) => {
+      const queueOn = (peer) => peer.queue('orders', { fifo: true })
+      const [first] = world.peers
+      await queueOn(first).push(url)
+      shop.reply = ({ value }) => (value === 3 ? new Promise(() => {}) : 200)
+      for (let value = 0; value < 6; value++) await queueOn(first).send(value, { groupId: 'one' })
+      await world.until(() => shop.requests.length === 4)
+      await world.sleep(1_000)
+      shop.reply = () => 200
+      await world.peer(shop.requests[3].peer).crash()
+      await world.until(() => shop.requests.length === 7)
+      assert.equal(
+        shop.requests.map(({ value }) => value),
+        [0, 1, 2, 3, 3, 4, 5],
+      )
+      assert.equal([shop.requests[4].id, new Set(shop.requests.map(({ id }) => id)).size], [shop.requests[3].id, 6])
 
-        for (const peer of world.peers) if (peer.running) await peer.crash()
-        for (const peer of world.peers) await peer.restart()
-        await world.connected()
-        await queueOn(first).send(6, { groupId: 'one' })
-        await world.until(() => shop.requests.at(-1).value === 6)
-      }),
-    slow,
-  )
+      for (const peer of world.peers) if (peer.running) await peer.crash()
+      for (const peer of world.peers) await peer.restart()
+      await world.connected()
+      await queueOn(first).send(6, { groupId: 'one' })
+      await world.until(() => shop.requests.at(-1).value === 6)
+    }),
+  slow,
+)
 
 test(
   'failures back off, wait for Retry-After, and end as a dead letter that doctor explains',

@@ -10,6 +10,7 @@ import { TestClient } from '../../gateway/mqtt/client.ts'
 import { rowMakers } from '../../gateway/pair-rows.ts'
 import { StompClient, serverOf } from '../../gateway/stomp/client.ts'
 import { peerOf } from '../../helper/mesh.ts'
+import { createQueue } from '../../helper/queue.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -94,7 +95,7 @@ test('STOMP refuses a value with the name of the field, and a refusal aborts its
 
 test('MQTT refuses a value with the name of the field, but stores a will', async ({ use }) => {
   const peer = await peerOf(use)
-  await peer.queue('orders').browse({ max: 0 })
+  await createQueue(peer.queue('orders'))
   await peer.subjects().bind('orders', 'shop/orders')
   await requireSchema(peer, 'orders')
   const { address } = use(await serveMqtt({ peer, listen: '127.0.0.1:0' }))
@@ -201,7 +202,7 @@ test("a log's binding makes a dead letter of a record that its queue refuses, an
   const peer = await peerOf(use)
   const log = peer.log<string>('events', { codec: 'text', partitions: 1 })
   await log.create()
-  await peer.queue('orders').browse({ max: 0 })
+  await createQueue(peer.queue('orders'))
   await requireSchema(peer, 'orders')
   await log.bind({ queue: 'orders', from: 'earliest' })
   await log.appendMany([{ value: bad }, { value: good }])

@@ -7,7 +7,7 @@ const test = suite('acknowledgements')
 const count = 300
 const toTopic = (peer, value: number) => peer.topic('orders').publish(value)
 const toQueue = (peer, value: number) => peer.queue('orders').send(value)
-const group = (peer, options) => peer.topic('orders').group('billing', { from: 'earliest', ...options })
+const group = (peer) => peer.topic('orders').group('billing', { from: 'earliest' })
 
 async function* byReceipt(queue) {
   for (;;)
@@ -17,7 +17,7 @@ async function* byReceipt(queue) {
 
 const readers = {
   'a durable subscription': [toTopic, (peer) => peer.topic('orders').subscribe({ name: 'billing', from: 'earliest' })],
-  'a group': [toTopic, (peer) => group(peer, {}).consume()],
+  'a group': [toTopic, (peer) => group(peer).consume()],
   'a queue': [toQueue, (peer) => peer.queue('orders').consume()],
   'a receipt': [toQueue, (peer) => byReceipt(peer.queue('orders'))],
   'a durable subscriber of subjects': [
@@ -64,13 +64,13 @@ for (const [name, reader] of Object.entries(readers))
         { options },
       ))
 
-const quorum = { 'a group with a quorum': [toTopic, (peer) => group(peer, { quorum: true }).consume()] }
-for (const [name, reader] of Object.entries({ ...readers, ...quorum }))
+for (const [name, reader] of Object.entries(readers))
   test(`an acknowledgement of ${name} fails on a peer that is cut off`, () =>
     withMesh(3, async ({ hosts, world }) => {
       const record = await (await begin(hosts, reader, 1))()
       cutOff(world, hosts[0])
-      assert.is(await on(hosts[0], () => record.ack().catch(({ code }) => code)), 'ConfirmTimeout')
+      const expected = name.startsWith('a durable') ? 'ConfirmTimeout' : 'NoMajority'
+      assert.is(await on(hosts[0], () => record.ack().catch(({ code }) => code)), expected)
     }))
 
 test('every gap of a durable subscription survives its peer', () =>

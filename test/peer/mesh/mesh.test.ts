@@ -39,7 +39,7 @@ const gone: RecordSight = {
   topic: 'orders' as TopicName,
   publisher: ben,
   held: 'removed',
-  groups: [{ group: 'billing', slot: 3, holder: ben, attempts: 1, done: false }],
+  groups: [{ group: 'billing', holder: ben, attempts: 1, done: false }],
 }
 
 test('questions and answers read as they were written', () => {
@@ -149,10 +149,10 @@ test('of a record every peer tells which way it came, and members of groups how 
       }
     })
     await world.until(() => done === 2, { withinMs: 30_000 })
-    const standing = (await second.why(id)).find(({ peer }) => peer === third.id)?.groups
+    const standing = (await second.why(id)).flatMap(({ groups }) => groups)
     assert.equal(
-      standing?.map(({ group, holder, done: isDone }) => [group, holder, isDone]),
-      [['work', third.id, true]],
+      standing.map(({ group, holder, done: isDone }) => [group, holder, isDone]),
+      [['work', undefined, true]],
     )
     assert.is((await worker.status()).lag, 0)
     assert.equal(await second.why(`${feed}/99`), [])

@@ -130,7 +130,7 @@ export const otherScenes: Record<string, Scene> = {
       )
       assert.equal(valuesIn(await receive(peer.queue('takings'), 1)), ['arrived'])
       const site = await startSite((await peer.links.invite('shop')).invite)
-      assert.equal(valuesIn(await receive(site.queue('deliveries', { engine: 'log' }), 1)), ['waiting'])
+      assert.equal(valuesIn(await receive(site.queue('deliveries'), 1)), ['waiting'])
     },
   },
 }

@@ -1,7 +1,7 @@
-/** The states of queues, on both engines. */
+/** The states of queues, on both engines of the release. */
 import * as assert from 'uvu/assert'
 import { until } from '../../helper/until.ts'
-import { dayMs, onSamePeer, receive, type Scene, settles, sorted, upTo, valuesIn } from './scene.ts'
+import { dayMs, oldOptions, onSamePeer, receive, type Scene, settles, sorted, upTo, valuesIn } from './scene.ts'
 
 const next = async (queue) => (await queue.receive({ waitMs: 20_000 }))[0] ?? next(queue)
 
@@ -162,8 +162,11 @@ const scenes: Record<string, Scene> = {
 }
 
 function onEngine(scene: Scene, name: string, fixed: object): Scene {
-  const open = (peer, options?: object) => peer.queue(name, { ...fixed, fifo: name.endsWith('-fifo'), ...options })
-  return Object.fromEntries(Object.entries(scene).map(([step, act]) => [step, (stage) => act({ ...stage, open })]))
+  const openerFor = (step: string) => (peer, options?: object) =>
+    peer.queue(name, { ...oldOptions(step, fixed), fifo: name.endsWith('-fifo'), ...options })
+  return Object.fromEntries(
+    Object.entries(scene).map(([step, act]) => [step, (stage) => act({ ...stage, open: openerFor(step) })]),
+  )
 }
 
 export const queueScenes: Record<string, Scene> = Object.fromEntries([

@@ -1,6 +1,17 @@
 /** The states of topics, subjects and logs, and of their groups and durable subscriptions. */
 import * as assert from 'uvu/assert'
-import { consume, dayMs, onSamePeer, receive, type Scene, settles, sorted, upTo, valuesIn } from './scene.ts'
+import {
+  consume,
+  dayMs,
+  oldOptions,
+  onSamePeer,
+  receive,
+  type Scene,
+  settles,
+  sorted,
+  upTo,
+  valuesIn,
+} from './scene.ts'
 
 const earliest = { from: 'earliest' } as const
 
@@ -51,6 +62,9 @@ const logGroupOn = (name: string, options: object) => (peer) =>
     .consume()
 const uncounted = { countsAttempts: false }
 
+const withQuorum = (step: string) =>
+  progress(toTopic('group-quorum'), groupOn('group-quorum', oldOptions(step, { quorum: true })))
+
 const subscriber = (peer) => peer.subjects().subscribe('meters/#', { name: 'meters' })
 const ofSubjects = progress((peer, value) => peer.subjects().publish(`meters/${value}`, value), subscriber, uncounted)
 
@@ -61,7 +75,7 @@ export const readerScenes: Record<string, Scene> = {
       progress(toTopic(`group-${type}`), groupOn(`group-${type}`, { type })),
     ]),
   ),
-  'group-quorum': onSamePeer(progress(toTopic('group-quorum'), groupOn('group-quorum', { quorum: true }))),
+  'group-quorum': onSamePeer({ ...withQuorum('write'), read: withQuorum('read').read }),
   'group-pattern': progress(toTopics('regions'), groupOn('regions.*', {})),
   subscription: progress(toTopic('subscription'), subscriptionTo('subscription'), uncounted),
   'subscription-pattern': progress(toTopics('shops'), subscriptionTo('shops.*'), uncounted),

@@ -19,6 +19,10 @@ export const onSamePeer = (scene: Scene): Scene => ({
   read: (stage) => scene.read({ ...stage, peer: stage.other }),
 })
 
+/** Only the release knows `engine` and `quorum`. It reads its own archives if `GRAPEVINE_READER` is set. */
+export const oldOptions = (step: string, options: object): object =>
+  step === 'read' && process.env.GRAPEVINE_READER === undefined ? {} : options
+
 export const mesh = 'the secret of 72fd9ca6'
 export const dayMs = 86_400_000
 /** The archives remember addresses, so these are ones at which nothing else listens. */

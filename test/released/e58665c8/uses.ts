@@ -37,7 +37,7 @@ const steps = {
     return {
       sns: (await amazon.bodies('large', 2)).sort().map((body) => JSON.parse(body)),
       definitions: [defined('parcels').maxReceives, await take(client.queue('parcels'))],
-      engine: [defined('ledger').engine, await take(client.queue('ledger'))],
+      ledger: await take(client.queue('ledger')),
       rules: [defined('returns').paused, defined('returns').backoffMs],
     }
   },
