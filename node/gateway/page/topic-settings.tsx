@@ -86,7 +86,7 @@ const alsoDeleted = {
 export function Delete({ name, kind, records }: DeleteProps) {
   const all = allOf(records, kind === 'queue' ? 'message' : 'record')
   const remove = async () => {
-    await (kind === 'log' ? post('/v1/log/delete', { log: name }) : post('/v1/topic/delete', { topic: name }))
+    await post(`/v1/${kind}/delete`, { [kind]: name })
     goTo(`${kind}s`)
     return `The ${kind} ${name} was deleted, with ${all}.`
   }

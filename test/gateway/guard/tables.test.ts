@@ -2,7 +2,6 @@
 import * as assert from 'uvu/assert'
 import { api } from '../../../node/gateway/http/api/api.ts'
 import { definitionsOf } from '../../../node/index.ts'
-import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
 import { Client } from '../openwire/client.ts'
 import { inputOf, ownerId, tables } from './operations.ts'
@@ -40,7 +39,6 @@ test(
     const parameters = [{ kind: 'userTags', names: ['ann'], value: ['management'] }]
     const { peer, base, listen } = await start(use, { ann, owner: everything }, { ...theirs, parameters })
     await peer.queue('theirs').send('private')
-    await createQueue(peer.queue('theirs'))
     await peer.queue('theirs').bind('theirs')
     await peer.log('theirs').append('private')
     await peer.schemas().register('theirs-value', { format: 'avro', schema: '"int"' })
