@@ -15,8 +15,8 @@ import { withZones } from './zones.ts'
 
 const KiB = 1024
 const secondsUsual = 60
-/** Workloads that use consumer groups, whose members coordinate through a control log. */
-const sharing: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'request', 'gateways', 'selectors', 'commits']
+/** The workloads that use queues, or groups on topics. */
+const lending: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'gateways', 'selectors', 'commits']
 /** The minimum and maximum number of peers, for workloads that do not use the default range. */
 const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   names: [2, 9],
@@ -58,8 +58,8 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   }[shape]()
   // The atlas cannot keep a peer without a disk from losing its data.
   if (damage === 'survivable' && shape === 'equal') for (const peer of peers) delete peer.ephemeral
-  // Quorum and FIFO queues are on logs only in a cluster of three servers.
-  const hasLogQueues = shape === 'equal' || (shape === 'any' && peers.filter(isServer).length >= 3)
+  // A majority outlasts the isolation of one peer only in a cluster of three servers.
+  const mayIsolate = shape === 'equal' || (shape === 'any' && peers.filter(isServer).length >= 3)
   const quality = {
     delayMs: random.int(1, 40),
     jitterMs: random.int(0, 40),
@@ -71,31 +71,27 @@ export function drawPlan(seed: number, wish: Wish = {}): Plan {
   const warmsUp = !new Rng(`${seed}/warm-up`).chance(coldShare)
   const span = { names, safetyMs, ...(warmsUp && { warmUpMs: Math.min(warmUpMs, safetyMs / 3) }) }
   const cuts =
-    !hasLogQueues || !workload.gateways ? [] : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
-  const mayUseLog = kinds.includes('commits') && !kinds.includes('selectors') && hasLogQueues
-  if (mayUseLog && names.length >= 3 && new Rng(`${seed}/orders`).chance(0.5)) workload.hasOrdersOnLog = true
+    !mayIsolate || !workload.gateways ? [] : addStrictQueue(new Rng(`${seed}/strict`), workload.gateways, span)
   // Quorum and FIFO queues promise a majority only in a cluster of three members.
-  if ((cuts.length > 0 || workload.hasOrdersOnLog) && peers.filter(({ role }) => role !== 'guest').length < 3)
+  if (cuts.length > 0 && peers.filter(({ role }) => role !== 'guest').length < 3)
     for (const peer of peers) delete peer.role
-  if (workload.pulsar && hasLogQueues) cuts.push(...drawIsolation(new Rng(`${seed}/isolation`), workload.pulsar, span))
+  if (workload.pulsar && mayIsolate) cuts.push(...drawIsolation(new Rng(`${seed}/isolation`), workload.pulsar, span))
   const drawn = wish.faults === 'none' ? [] : drawFaults(seed, wish.faults, span)
   if (wish.faults !== 'none' && (wish.faults?.includes('partition') ?? true)) drawn.push(...cuts)
   const faults = drawn.filter(({ kind }) => !wish.without?.includes(kind))
   // Runs with logs have no disk rollbacks, because consensus cannot tolerate a voter that forgets its promises.
-  const isAllowed = ({ kind }: FaultEvent) =>
-    kind !== 'rollback' ||
-    ((workload.logs ?? workload.names ?? workload.kafka ?? workload.metadata ?? workload.pulsar) === undefined &&
-      !workload.hasOrdersOnLog &&
-      !kinds.includes('sharing'))
+  const lends = lending.some((kind) => kinds.includes(kind))
+  const logs = workload.logs ?? workload.names ?? workload.kafka ?? workload.metadata ?? workload.pulsar
+  const hasLogs = logs !== undefined || lends || kinds.includes('sharing') || Boolean(workload.groups?.length)
+  const isAllowed = ({ kind }: FaultEvent) => kind !== 'rollback' || !hasLogs
   const timeline = [...faults, ...drawLapses(seed, workload, span)].filter(isAllowed).sort((a, b) => a.at - b.at)
   // With `expectPeers`, peers must agree even if faults hit during startup, so move the first two faults there.
   if (workload.names?.expectsPeers) for (const event of timeline.slice(0, 2)) event.at = Math.floor(event.at / 20)
   const blackout = wish.faults !== 'none' && random.chance(0.6)
-  const shared = sharing.some((kind) => kinds.includes(kind))
   const strain =
     kinds.includes('log') || workload.kafka || kinds.includes('sharing') || kinds.includes('pulsar')
       ? drawLeases(new Rng(`${seed}/leases`), workload.kafka)
-      : shared
+      : lends
         ? drawStrain(new Rng(`${seed}/strain`))
         : kinds.includes('mqtt')
           ? subjectStrain
@@ -119,17 +115,17 @@ function drawJournal(random: Rng): Strain['bounds'] {
   return { directSyncsMax: random.pick([0, 0, 1]), journalBytesMax: random.pick([8, 64, 4_096]) * KiB }
 }
 
-/** Randomly lowers the limits of consumer groups, because a one-minute run would never reach the real limits. */
+/** Randomly lowers the limits of queues and groups, because a one-minute run would never reach the real limits. */
 function drawStrain(random: Rng): { strain?: Strain } {
   const strain: Strain = {}
   if (random.chance(0.6)) {
     strain.bounds = {
-      groupNoticeBytes: random.pick([4, 16, 64]) * KiB,
-      groupNoticeSegmentBytes: random.pick([1, 4]) * KiB,
-      groupSumBytes: random.pick([1, 2, 8]) * KiB,
-      groupSumMs: random.pick([200, 1_000, 3_000]),
-      groupSumFeeds: random.pick([1, 3, 1_000]),
-      groupUnreadMax: random.pick([16, 256]),
+      groupAheadRecords: random.pick([1, 8, 4_000]),
+      groupSpansPerWriteMax: random.pick([1, 4, 2_000]),
+      groupTrimChanges: random.pick([10, 100]),
+      queuePagesPerWriteMax: random.pick([1, 64]),
+      queueCompactBytesMin: random.pick([1, 65_536]) * KiB,
+      segmentBytesMax: random.pick([2, 8, 1_024]) * KiB,
     }
   }
   if (random.chance(0.5)) strain.pauses = { share: 0.1, maxMs: random.pick([10, 60]) }
@@ -157,10 +153,7 @@ function drawLeases(random: Rng, kafka: KafkaPlan | undefined): { strain?: Strai
   return { strain: { bounds } }
 }
 
-/**
- * Lowers the segment size in half of the runs. Not used with groups and queues: their records are removed one segment
- * at a time, so the replicas would end up with different records.
- */
+/** Lowers the segment size in half of the runs. */
 function drawSegments(random: Rng): { strain?: Strain } {
   return random.chance(0.5) ? { strain: { bounds: { segmentBytesMax: random.pick([1, 4, 32]) * KiB } } } : {}
 }

@@ -6,7 +6,6 @@ import { DiskWatcher } from './disks/watcher.ts'
 import { type History, noDisk } from './history.ts'
 import type { Plan } from './plan.ts'
 import { isServer } from './shape.ts'
-import { controlTopicOf } from './workload/group/history.ts'
 import type { CrashKind, SimPeer } from './world/peer.ts'
 import type { World } from './world/world.ts'
 
@@ -26,7 +25,6 @@ export class Fleet {
     this.history = history
     const { amnesic = [], names } = workload
     const expectPeers = names?.expectsPeers ? peers.filter(isServer).length : 1
-    const voting = new Set(workload.groups?.filter(({ quorum }) => quorum).map(controlTopicOf))
     const batches = new Map<string, StoredBatch>()
     for (const plan of peers) {
       const { name, join, role, zone, router, ephemeral, machine, skewMs, driftPerMille } = plan
@@ -48,14 +46,10 @@ export class Fleet {
         history.deletions.learn(name, entry)
         history.logNames.learn(name, entry)
         history.gateways.learn(name, entry)
+        history.groups.learn(entry)
         history.metadata.learn(entry)
       }
-      peer.onBatch = (batch) => {
-        const { head } = batch
-        if (voting.has(head.fields.topic)) history.groups.onQuorumBatch(batch)
-        history.deletions.onBatch(head)
-        history.groups.onBatch(head.fields.topic, name, history.names.get(head.author))
-      }
+      peer.onBatch = ({ head }) => history.deletions.onBatch(head)
       const watcher = new DiskWatcher(name, history, batches)
       peer.onDisk = (disk) => watcher.watch(disk)
       this.#watchers.set(name, watcher)

@@ -2,11 +2,9 @@
  * Adjusts a plan to provoke a situation that random runs seldom reach, because several conditions must coincide:
  *
  * - `lease`: process pauses, and the processing of a record, last about as long as a lease.
- * - `vote`: a network partition splits a quorum group while members join, and lasts longer than the group keeps an
- *   unresponsive voter.
- * - `damage`: bits flip in the log files of one member while that member is down, and control logs are compacted late.
- * - `loan`: queue messages that one member borrowed from another take long to process or expire soon, while members
- *   crash and links are slow.
+ * - `vote`: network partitions split the voters of a group, while consumers join and peers crash.
+ * - `damage`: bits flip in the files of one member while that member is down, and logs are trimmed late.
+ * - `loan`: the messages of a queue take long to process or expire soon, while members crash and links are slow.
  */
 import type { FaultEvent } from './fault/kinds.ts'
 import type { ConsumerPlan, Focus, GroupPlan, Plan } from './plan.ts'
@@ -32,25 +30,20 @@ const sharpen: Record<Focus, (plan: Plan, random: Rng) => Plan> = {
     return { ...plan, timeline: events }
   },
   vote(plan, random) {
-    const voterMs = random.pick([4_000, 8_000])
-    for (const group of groupsOf(plan)) {
-      group.quorum = true
-      group.leaseMs = random.pick([1_000, 2_000])
-    }
+    for (const group of groupsOf(plan)) group.leaseMs = random.pick([1_000, 2_000])
     for (const consumer of consumersOf(plan))
       if (random.chance(0.4)) consumer.startMs = random.int(0, plan.safetyMs >> 1)
     const names = plan.peers.map(({ name }) => name)
     const events = times(random, plan, 1, 3).map((at): FaultEvent => {
       const a = random.sample(names, random.int(1, names.length - 1))
       const b = names.filter((name) => !a.includes(name))
-      const forMs = Math.min(plan.safetyMs - at, random.int(voterMs, 4 * voterMs))
+      const forMs = Math.min(plan.safetyMs - at, random.int(4_000, 30_000))
       return { kind: 'partition', shape: 'halves', at, forMs, a, b }
     })
     const kills = times(random, plan, 0, 3).map(
-      (at): FaultEvent => ({ kind: 'kill', at, forMs: random.int(500, voterMs), peer: random.pick(names) }),
+      (at): FaultEvent => ({ kind: 'kill', at, forMs: random.int(500, 8_000), peer: random.pick(names) }),
     )
-    const strain = { ...plan.strain, bounds: { ...plan.strain?.bounds, groupVoterMs: voterMs } }
-    return { ...plan, strain, timeline: [...events, ...kills].sort((a, b) => a.at - b.at) }
+    return { ...plan, timeline: [...events, ...kills].sort((a, b) => a.at - b.at) }
   },
   damage(plan, random) {
     const { strain: _, ...rest } = plan
@@ -75,7 +68,6 @@ const sharpen: Record<Focus, (plan: Plan, random: Rng) => Plan> = {
     if (random.chance(0.5)) {
       const names = plan.peers.map(({ name }) => name)
       const quality = { delayMs: random.int(150, 500), jitterMs: 0, bytesPerSecond: 1_000_000 }
-      // Start the delay late. Members that cannot meet at startup form two separate groups, even with a quorum.
       const at = Math.min(15_000, plan.safetyMs)
       events.push({ kind: 'delay', at, forMs: plan.safetyMs - at, from: names, to: names, quality })
     }

@@ -42,12 +42,18 @@ export interface Publication {
   publisher: PeerId
   key: string | undefined
   bytes: number
+  /** Set for the messages of queues. */
   attributes?: Attributes
   /** The number of other peers that the application asked for. */
   confirm?: number | 'auto'
   at: number
   /** Undefined while `publish` is pending. Stays undefined if the publisher's process dies first. */
   outcome: Outcome | undefined
+}
+
+/** Whether the publication was sent to a queue. A queue keeps no finished messages, so no fresh reader looks for it. */
+export function isQueued({ attributes }: Publication): boolean {
+  return attributes !== undefined
 }
 
 export interface Reading {

@@ -114,7 +114,6 @@ export interface GroupPlan {
   leaseMs: number
   visibilityMs?: number
   maxReceives: number
-  quorum: boolean
   from: 'earliest' | 'latest'
   consumers: ConsumerPlan[]
 }
@@ -238,8 +237,6 @@ export interface WorkloadPlan {
   /** Whether services change bindings and permissions. */
   metadata?: true
   pulsar?: PulsarPlan
-  /** Whether the queue from which the `commits` workload takes its orders is on a log. */
-  hasOrdersOnLog?: boolean
 }
 
 /** AMQP and SQS clients. All queues share one dead-letter queue, which a client on the peer `deadReader` consumes. */

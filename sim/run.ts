@@ -9,7 +9,6 @@
  */
 
 import { background } from './background.ts'
-import { hasRemovedRecords } from './check/convergence.ts'
 import type { Coverage } from './check/coverage.ts'
 import { type Evidence, emptyEvidence, type PeerView, type Violation } from './check/judge.ts'
 import { Judges } from './check/judges.ts'
@@ -211,18 +210,6 @@ class Run {
       }
       files.set(simPeer.name, new Set(simPeer.disk.paths()))
       views.set(simPeer.name, view)
-    }
-    if ((this.#plan.workload.gateways ?? this.#plan.workload.metadata) !== undefined) await this.#countUnacknowledged()
-  }
-
-  async #countUnacknowledged(): Promise<void> {
-    const { views } = this.#evidence
-    if (![...views.values()].some(({ topics }) => topics.some(hasRemovedRecords))) return
-    for (const simPeer of this.#fleet.peers) {
-      const view = views.get(simPeer.name)
-      if (view === undefined) continue
-      const queues = await simPeer.within(() => simPeer.peer.queues())
-      view.unacknowledged = new Map(queues.map(({ name, records }) => [name, records]))
     }
   }
 

@@ -105,7 +105,6 @@ export function withPeers(plan: Plan, names: string[]): Plan {
       ...(plan.workload.names && { names: plan.workload.names }),
       ...(plan.workload.gateways && { gateways: withClients(plan.workload.gateways, left) }),
       ...(plan.workload.pulsar && { pulsar: plan.workload.pulsar }),
-      ...(plan.workload.hasOrdersOnLog && { hasOrdersOnLog: true }),
       ...(plan.workload.mqtt && { mqtt: plan.workload.mqtt }),
       ...(kafka && { kafka: { ...kafka, readers: kafka.readers.filter(here) } }),
       ...(logs === undefined ? {} : { logs: logs.map((log) => withAppenders(log, left)) }),

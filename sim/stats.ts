@@ -3,6 +3,7 @@ import type { Copies } from './copies.ts'
 import { type Distribution, distributionOf } from './distribution.ts'
 import type { History } from './history.ts'
 import type { GroupPlan, WorkloadPlan } from './plan.ts'
+import { isQueue } from './workload/group/history.ts'
 import { type GroupStats, groupStatsOf } from './workload/group/stats.ts'
 import { type RequestStats, requestStatsOf } from './workload/request/stats.ts'
 
@@ -91,7 +92,6 @@ function sharedIn(
   { groups = [], requests }: WorkloadPlan,
   history: History,
 ): Pick<Stats, 'groups' | 'queues' | 'requests'> {
-  const isQueue = ({ visibilityMs }: GroupPlan) => visibilityMs !== undefined
   const plain = groups.filter((group) => !isQueue(group))
   const queues = groups.filter(isQueue)
   return {

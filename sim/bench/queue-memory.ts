@@ -1,6 +1,6 @@
 /**
  * Measures the memory of a peer with one very long queue, or with many used, idle queues. A fifth of the long queue's
- * messages are delayed. Usage: `node sim/bench/queue-memory.ts ENGINE long|many [COUNT]`.
+ * messages are delayed. Usage: `node sim/bench/queue-memory.ts long|many [COUNT]`.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Neighbourhood } from '../real/chaos/neighbourhood.ts'
 import { processUse } from './process-use.ts'
 
-const [engine, shape, count] = process.argv.slice(2) as [QueueEngineName, string, string?]
+const [shape, count] = process.argv.slice(2) as [string, string?]
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-queue-memory-'))
 const here = new Neighbourhood({ dir: () => folder, use: () => undefined })
 process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
@@ -22,7 +22,7 @@ function report(what: string): void {
 }
 
 async function measureLong(messages: number): Promise<void> {
-  const queue = client.queue<string>('jobs', { engine, strictPriority: true })
+  const queue = client.queue<string>('jobs', { strictPriority: true })
   const later = { 'grapevine-not-before': String(Date.now() + 86_400_000) }
   await queue.stats()
   for (let sent = step; sent <= messages; sent += step) {
@@ -42,7 +42,7 @@ async function measureMany(queues: number): Promise<void> {
   let next = 0
   const work = async () => {
     while (next < queues) {
-      const queue = client.queue(`jobs-${next++}`, { engine })
+      const queue = client.queue(`jobs-${next++}`)
       await queue.send('job')
       for (const job of await queue.receive({ waitMs: 60_000 })) await job.ack()
     }

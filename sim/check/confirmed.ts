@@ -1,7 +1,7 @@
 /** Checks G1: a confirmed record survives the loss of disks, and `publish` resolves or rejects in time. */
 
 import { limits } from '../../node/index.ts'
-import type { Publication } from '../history.ts'
+import { isQueued, type Publication } from '../history.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { isDeleted } from './deletions.ts'
 import { type Confirmation, confirmationOf, copiesCoverage, earlyConfirmations } from './durability.ts'
@@ -72,7 +72,7 @@ export class ConfirmedLoss implements Judge {
     const found = new Set<number>()
     for (const reading of history.readings)
       if (reading.fresh && reading.endedAt === undefined) for (const id of reading.got.keys()) found.add(id)
-    return this.#stored().filter(({ id }) => !found.has(id))
+    return this.#stored().filter((publication) => !isQueued(publication) && !found.has(publication.id))
   }
 
   #stored(): Publication[] {
@@ -81,6 +81,14 @@ export class ConfirmedLoss implements Judge {
   }
 
   #confirmations(): Confirmation[] {
-    return this.#stored().flatMap((publication) => confirmationOf(publication) ?? [])
+    const { disks } = this.#evidence.history
+    return this.#stored().flatMap((publication) => {
+      const confirmation = confirmationOf(publication)
+      if (confirmation === undefined) return []
+      // A queue confirms a duplicate without storing it.
+      const isDuplicate =
+        publication.attributes?.dedupId !== undefined && disks.batchesOf(confirmation.mark).length === 0
+      return isDuplicate ? [] : confirmation
+    })
   }
 }

@@ -3,8 +3,6 @@
  * hold the same records.
  */
 
-import type { TopicStatus } from '../../node/index.ts'
-import { queueOf } from '../workload/work/history.ts'
 import { type Coverage, tally } from './coverage.ts'
 import {
   type Evidence,
@@ -67,55 +65,12 @@ export class Convergence implements Judge {
         const variants = held.get(name) ?? new Map<string, string[]>()
         held.set(name, variants.set(what, [...(variants.get(what) ?? []), peer]))
       }
-    const apart = [...held].filter(
-      ([topic, variants]) => variants.size > 1 && !this.#differsByCleanup(topic) && !this.#differsByGap(topic),
-    )
+    const apart = [...held].filter(([, variants]) => variants.size > 1)
     return some(apart, ([topic, variants]) => {
       const sides = [...variants].map(
         ([what, peers]) => `${peers.slice(0, 6).join(' ')}${peers.length > 6 ? ' …' : ''}: ${what}`,
       )
       return `carriers of ${topic} differ: ${sides.join('; ')}`
-    })
-  }
-
-  /**
-   * Each carrier of a queue removes acknowledged messages on its own, one segment at a time, and the segments of two
-   * carriers end at different messages. The carriers may therefore differ, but only if every carrier with fewer records
-   * has removed some, and all carriers store the same number of unacknowledged messages.
-   */
-  #differsByCleanup(topic: string): boolean {
-    const carriers = [...this.#honest().values()].flatMap(({ topics, unacknowledged }) =>
-      topics
-        .filter(({ name, held }) => name === topic && held === 'carry')
-        .map((status) => ({ status, open: unacknowledged?.get(topic) })),
-    )
-    const most = Math.max(...carriers.map(({ status }) => status.records))
-    return carriers.every(
-      ({ status, open }) =>
-        open !== undefined && open === carriers[0]?.open && (status.records === most || hasRemovedRecords(status)),
-    )
-  }
-
-  /**
-   * The counterpart of `unverifiable` for the queues of orders. A carrier may have additional records only if a lost
-   * batch has left a gap in its log, and at most one for each order that it sent before the damage and whose
-   * copies may all be lost.
-   */
-  #differsByGap(topic: string): boolean {
-    if (this.#evidence.plan.damage === 'survivable') return false
-    const { work, peerNotes } = this.#evidence.history
-    const carriers = [...this.#honest().values()].flatMap(({ peer, topics }) =>
-      topics.filter(({ name, held }) => name === topic && held === 'carry').map((status) => ({ peer, status })),
-    )
-    const fewest = Math.min(...carriers.map(({ status }) => status.records))
-    return carriers.every(({ peer, status }) => {
-      const damagedAt = peerNotes.findLast((note) => note.peer === peer && note.what === 'lost')?.at ?? -1
-      const lossesSince = (at: number) => peerNotes.filter((note) => note.what === 'lost' && note.at >= at)
-      const uncopied = work.orders
-        .filter((order) => order.peer === peer && queueOf(order) === topic && order.at <= damagedAt)
-        .filter(({ at, copies }) => new Set(lossesSince(at).map((note) => note.peer)).size > copies)
-      const hasGap = status.records < status.endOffset - status.startOffset
-      return status.records - fewest <= (hasGap ? uncopied.length : 0)
     })
   }
 
@@ -129,8 +84,4 @@ export class Convergence implements Judge {
     const last = this.#evidence.history.peerNotes.findLast((note) => note.peer === peer && note.what === 'start-failed')
     return last === undefined ? '' : `: ${last.text}`
   }
-}
-
-export function hasRemovedRecords({ records, endOffset }: TopicStatus): boolean {
-  return records < endOffset
 }

@@ -2,8 +2,8 @@
  * Checks G1 against the disks, for every kind of client. The promised copies must exist when a message is confirmed. A
  * loss is excused only if they did, and faults have destroyed them all. Otherwise an early confirmation excuses itself.
  */
-import { markOf } from '../disks/history.ts'
-import type { Publication } from '../history.ts'
+import { markOf, never } from '../disks/history.ts'
+import { isQueued, type Publication } from '../history.ts'
 import { type Coverage, tally } from './coverage.ts'
 import type { Recorded, Violation } from './judge.ts'
 import { type Verdict, verdictOf } from './server-disks.ts'
@@ -22,11 +22,12 @@ export interface Confirmation {
   readonly asked?: number
 }
 
-export function confirmationOf({ id, topic, at, outcome, confirm = 0 }: Publication): Confirmation | undefined {
+export function confirmationOf(publication: Publication): Confirmation | undefined {
+  const { id, topic, at, outcome, confirm = 0 } = publication
   if (outcome === undefined || outcome.type === 'failed') return undefined
   const asked = outcome.type === 'confirmed' ? confirm : 0
   const disks = 1 + Math.max(outcome.copies, asked === 'auto' ? 0 : asked)
-  const mark = markOf(outcome.feed, outcome.seq)
+  const mark = isQueued(publication) ? markOf(topic, id) : markOf(outcome.feed, outcome.seq)
   return {
     name: `record ${id} of ${topic}`,
     mark,
@@ -71,6 +72,8 @@ export function lossOf({ plan, history }: Recorded, mark: string): string | unde
     const isVolatile = history.disks.syncedBy(mark, history.now).every(({ peer }) => isInMemory(peer))
     return isVolatile && history.disks.lossOf(mark, isInMemory) ? 'only peers in memory had it' : undefined
   }
+  const partitions = history.disks.batchesOf(mark).flatMap(({ topic }) => history.partitions.get(topic) ?? [])
+  if (partitions.some(({ lostAt }) => lostAt < never)) return 'half of the voters lost data'
   const { hostile, amnesic = [] } = plan.workload
   return history.disks.lossOf(mark, (peer) => !hostile.includes(peer) && !amnesic.includes(peer))
 }

@@ -1,6 +1,6 @@
 /**
  * Checks the order and the duplicates that AMQP and SQS consumers see. A deviation in a calm cluster breaks G7. Near a
- * fault, it is excused in a classic queue, but never in a quorum or FIFO queue.
+ * fault, it is excused only in a temporary queue, or if an AMQP acknowledgement may have been lost.
  */
 import type { GatewayQueuePlan } from '../plan.ts'
 import { fifoGroupOf, type SentMessage } from '../workload/gateway/history.ts'
@@ -12,8 +12,6 @@ interface Deviation {
   readonly message: SentMessage
   readonly at: number
   readonly text: string
-  /** Set if the manual allows the deviation in a calm cluster too. */
-  readonly isDocumented?: boolean
 }
 
 export class GatewayOrder implements Judge {
@@ -50,8 +48,8 @@ export class GatewayOrder implements Judge {
   }
 
   #judge(deviations: readonly Deviation[], underFaults: Violation['promise'] | undefined): Violation[] {
-    const violations = deviations.flatMap(({ message, at, text, isDocumented }): Violation[] => {
-      const promise = isDocumented || this.#troubleOf(message, at) !== undefined ? underFaults : 'G7'
+    const violations = deviations.flatMap(({ message, at, text }): Violation[] => {
+      const promise = this.#troubleOf(message, at) !== undefined ? underFaults : 'G7'
       if (promise === undefined) return []
       return [{ promise, at, text: `message ${message.id} of ${message.queue} ${text}`, ids: [message.id] }]
     })
@@ -76,12 +74,10 @@ export class GatewayOrder implements Judge {
       line.flatMap((message, place) => {
         const ahead = line.slice(0, place).filter(({ at }) => at > (message.confirmedAt ?? at))
         if (ahead.length === 0 || this.#whyLate(queue, message) !== undefined) return []
-        const isDocumented = queue.kind === 'quorum' || ahead.every(({ peer }) => peer !== message.peer)
         return {
           message,
           at: message.deliveries[0]?.at ?? 0,
           text: `was overtaken by message ${ahead[0]?.id}`,
-          isDocumented,
         }
       }),
     )
@@ -90,7 +86,7 @@ export class GatewayOrder implements Judge {
   /** As in RabbitMQ, other consumers go on while a message is on its way to a consumer that has failed. */
   #whyLate({ kind }: GatewayQueuePlan, message: SentMessage): string | undefined {
     const [first] = message.deliveries
-    const isLate = kind === 'quorum' && first?.isRedelivery && this.#troubleOf(message, first.at) !== undefined
+    const isLate = kind !== 'fifo' && first?.isRedelivery && this.#troubleOf(message, first.at) !== undefined
     return isLate ? 'a fault lost the first delivery, and the next was marked as a redelivery' : undefined
   }
 
@@ -98,7 +94,7 @@ export class GatewayOrder implements Judge {
     return this.#evidence.history.gateways.received.filter(({ queue }) => queue === name)
   }
 
-  /** Any peer can hold the slot of a message. */
+  /** Any peer can lead the queue. */
   #troubleOf({ at }: SentMessage, until: number): string | undefined {
     return troubleOf(
       this.#evidence,
@@ -109,16 +105,18 @@ export class GatewayOrder implements Judge {
   }
 }
 
-function promiseOf({ kind }: GatewayQueuePlan): 'quorum' | 'fifo' | undefined {
-  return kind === 'quorum' || kind === 'fifo' ? kind : undefined
+/** Returns the guarantee that keeps the queue's order under faults. */
+function promiseOf({ kind }: GatewayQueuePlan): Violation['promise'] | undefined {
+  if (kind === 'temporary') return undefined
+  return kind === 'quorum' || kind === 'fifo' ? kind : 'G7'
 }
 
 /** AMQP does not confirm an acknowledgement, so a fault can lose it in any queue. */
-function promiseOfOnce(queue: GatewayQueuePlan): 'quorum' | 'fifo' | undefined {
+function promiseOfOnce(queue: GatewayQueuePlan): Violation['promise'] | undefined {
   return queue.consumers.every(({ protocol }) => protocol === 'sqs') ? promiseOf(queue) : undefined
 }
 
-/** A classic queue has an order only while it has one consumer. */
+/** The order can be seen only if no two consumers share a peer. */
 function isOrdered(queue: GatewayQueuePlan): boolean {
-  return promiseOf(queue) !== undefined || queue.isExclusive === true || queue.consumers.length === 1
+  return queue.isExclusive === true || new Set(queue.consumers.map(({ peer }) => peer)).size === queue.consumers.length
 }

@@ -32,7 +32,7 @@ export class Gateways implements Judge {
     return [
       copiesCoverage(
         this.#evidence,
-        'messages of classic queues',
+        'messages of queues',
         durable.filter((each) => !strict.has(each)).map(confirmationOf),
       ),
       tally('G7', 'confirmed messages survive', durable, (message) => this.#whyLost(message)),

@@ -1,23 +1,13 @@
 /** Checks G7: every record of a consumer group or queue is acknowledged or becomes a dead letter. */
 
-import { hits, noDisk, wiped } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
-import {
-  controlTopicOf,
-  type GroupDelivery,
-  type GroupSession,
-  groupOf,
-  isAcked,
-  recordOf,
-} from '../workload/group/history.ts'
+import { type GroupDelivery, type GroupSession, groupOf, recordOf } from '../workload/group/history.ts'
 import { type Coverage, tally } from './coverage.ts'
-import { wasDeleted } from './deletions.ts'
+import { Exemptions } from './exemptions.ts'
 import { GroupDeliveries } from './group-delivery.ts'
 import { recordsOf } from './group-start.ts'
-import { hasStoppedItself, isStopped } from './group-voters.ts'
 import { type Evidence, isHonest, type Judge, present, some, type Violation } from './judge.ts'
 import { dedupOf } from './queue-delivery.ts'
-import { takeovers } from './takeover.ts'
 
 export class GroupWork implements Judge {
   readonly #evidence: Evidence
@@ -28,11 +18,11 @@ export class GroupWork implements Judge {
 
   coverage(): Coverage[] {
     return this.#groups().flatMap((group) => {
-      const stopped = this.#isStopped(group) ? 'half of the voters lost their disks' : undefined
+      const { loss } = new Exemptions(this.#evidence, group)
       const { due, whySkipped } = recordsOf(this.#evidence, group)
       return [
-        new GroupDeliveries(this.#evidence, group).coverage(),
-        tally('G7', 'records of groups are finished', due, (id) => stopped ?? whySkipped(id)),
+        ...new GroupDeliveries(this.#evidence, group).coverage(),
+        tally('G7', 'records of groups are finished', due, (id) => loss ?? whySkipped(id)),
       ]
     })
   }
@@ -40,18 +30,14 @@ export class GroupWork implements Judge {
   verdict(): Violation[] {
     return this.#groups().flatMap((group) => [
       ...new GroupDeliveries(this.#evidence, group).violations(),
-      ...takeovers(this.#evidence, group),
       ...this.#failed(group),
-      ...this.#selfStopped(group),
     ])
   }
 
   pending(): string[] {
-    return this.#groups().flatMap((group) => [
-      ...this.#unmanned(group),
-      ...this.#untold(group),
-      ...(this.#isStopped(group) ? [] : [...this.#undone(group), ...this.#lagging(group)]),
-    ])
+    return this.#groups()
+      .filter((group) => new Exemptions(this.#evidence, group).loss === undefined)
+      .flatMap((group) => [...this.#unmanned(group), ...this.#undone(group), ...this.#lagging(group)])
   }
 
   #groups(): GroupPlan[] {
@@ -63,50 +49,21 @@ export class GroupWork implements Judge {
     return history.groups.sessions.filter(({ group: of, peer }) => of === groupOf(group) && isHonest(plan, peer))
   }
 
-  /**
-   * Finds consumers that failed. Only two failures are allowed: an exclusive group rejects a second member, and a peer
-   * with a full disk cannot join a group that is new to it.
-   */
+  /** Finds consumers that failed for a reason that the manual does not give. */
   #failed(group: GroupPlan): Violation[] {
-    const sessions = this.#sessions(group)
-    const failed = sessions.filter((session) => {
-      if (session.failure === 'GroupInUse') return group.type !== 'exclusive'
-      return session.failure !== undefined && !(session.failure === 'StorageFull' && this.#isNew(group, session))
-    })
+    const failed = this.#sessions(group).filter((session) => !this.#mayFail(group, session))
     return some(failed, ({ peer, failure }) => `${peer} could not take part in ${groupOf(group)}: ${failure}`).map(
       (text) => ({ promise: 'G7', at: 0, text, ids: [] }),
     )
   }
 
-  /** Returns whether the group is new to this peer: the peer was never a member, or the group was deleted since. */
-  #isNew(group: GroupPlan, { peer, number, openedAt }: GroupSession): boolean {
-    const before = this.#sessions(group).findLast(
-      (session) => session.peer === peer && session.number < number && this.#tookPart(session),
-    )
-    const part = { topic: group.topic, group: group.name }
-    return before === undefined || wasDeleted(this.#evidence.history, part, before.openedAt, openedAt)
-  }
-
-  /** Returns whether the session ever held a slot. A session may be drained before it has finished joining. */
-  #tookPart({ peer, group, openedAt, endedAt = Number.POSITIVE_INFINITY, failure }: GroupSession): boolean {
-    const { reported } = this.#evidence.history.groups
-    const isOfSession = (note: (typeof reported)[number]) =>
-      note.peer === peer && note.group === group && note.at >= openedAt && note.at <= endedAt
-    return failure === undefined && reported.some((note) => isOfSession(note) && note.event.type === 'slot-taken')
-  }
-
-  #isStopped(group: GroupPlan): boolean {
-    return isStopped(this.#evidence, group, this.#losses()) || this.#selfStopped(group).length > 0
-  }
-
-  #selfStopped(group: GroupPlan): Violation[] {
-    if (!hasStoppedItself(this.#evidence, group, this.#losses())) return []
-    const text = `${groupOf(group)} changed its voters just after a disk was lost, and has no majority left`
-    return [{ promise: 'quorum', at: 0, text, ids: [] }]
-  }
-
-  #losses(): { peer: string; at: number }[] {
-    return this.#evidence.history.peerNotes.filter(({ what, text }) => isAnother(what, text))
+  /** A poll ends when it has no majority. A peer with a full disk cannot create anything. */
+  #mayFail({ type, consumers }: GroupPlan, { peer, failure }: GroupSession): boolean {
+    const { faults } = this.#evidence.history
+    if (failure === 'GroupInUse') return type === 'exclusive'
+    if (failure === 'NoMajority') return consumers.some((each) => each.peer === peer && each.receive !== undefined)
+    if (failure === 'StorageFull') return faults.some(({ event }) => event.kind === 'fulldisk' && event.peer === peer)
+    return failure === undefined
   }
 
   #undone(group: GroupPlan): string[] {
@@ -126,10 +83,11 @@ export class GroupWork implements Judge {
     const ids = new Map<string, number | undefined>()
     for (const { deliveries, topic } of present(this.#evidence))
       if (topic === group.topic) for (const delivery of deliveries) ids.set(recordOf(delivery), delivery.id)
+    for (const delivery of groups.deliveries) ids.set(recordOf(delivery), delivery.id)
     const done = new Set<number | undefined>()
     for (const delivery of groups.deliveries)
       if (delivery.session.group === name && maybeAcked(delivery)) done.add(delivery.id)
-    for (const letter of groups.dead) if (letter.group === name) done.add(ids.get(recordOf(letter)))
+    for (const letter of groups.dead) if (letter.group === name) done.add(letter.id)
     // Count the `dead-letter` events too, because the dead letter itself may have been lost with a disk.
     for (const { group: of, event } of groups.reported)
       if (of === name && event.type === 'dead-letter') done.add(ids.get(event.id))
@@ -205,61 +163,13 @@ export class GroupWork implements Judge {
       },
     )
   }
-
-  #untold(group: GroupPlan): string[] {
-    const { groups, peerNotes } = this.#evidence.history
-    const name = groupOf(group)
-    const part = { topic: group.topic, group: group.name }
-    const reported = new Set<string>()
-    for (const { status } of this.#sessions(group)) for (const id of status?.deliveredTwice ?? []) reported.add(id)
-    for (const { event, group: of } of groups.reported)
-      if (of === name && event.type === 'delivered-twice') reported.add(event.id)
-    const acks = new Map<string, GroupDelivery>()
-    const twice: GroupDelivery[] = []
-    // A duplicate can be reported only while the control messages of both members exist.
-    const mayHaveForgotten = ({ session, at }: GroupDelivery) =>
-      peerNotes.some((note) => note.peer === session.peer && note.at >= at && hits(note, controlTopicOf(group)))
-    for (const delivery of groups.deliveries) {
-      if (
-        delivery.session.group !== name ||
-        !isAcked(delivery) ||
-        !isHonest(this.#evidence.plan, delivery.session.peer)
-      )
-        continue
-      const other = acks.get(recordOf(delivery))
-      if (other !== undefined && wasDeleted(this.#evidence.history, part, other.at, delivery.at)) continue
-      if (other === undefined || isRedeliveryOf(other, delivery)) acks.set(recordOf(delivery), delivery)
-      else if (
-        other.session.peer !== delivery.session.peer &&
-        !reported.has(recordOf(delivery)) &&
-        ![other, delivery].some(mayHaveForgotten)
-      )
-        twice.push(delivery)
-    }
-    return some(
-      twice,
-      (delivery) =>
-        `nobody tells that ${recordOf(delivery)} of ${name} was done twice, by ${delivery.session.peer} at last`,
-    )
-  }
-}
-
-/** Returns whether the peer has a new id after this event, because it lost its whole disk or has no disk. */
-function isAnother(what: string, text: string): boolean {
-  return what === 'lost' && (text === noDisk || text === wiped)
-}
-
-/** A receipt outlasts its visibility timeout, so a late acknowledgement can cross the ordinary redelivery. */
-function isRedeliveryOf({ settled, until, attempt }: GroupDelivery, next: GroupDelivery): boolean {
-  if (settled === undefined || settled.at <= until) return false
-  return next.attempt > attempt && next.at >= until && next.at <= (settled.endedAt ?? next.at)
 }
 
 const lost = new Set(['settled', 'expired', 'taken'])
 
 /**
  * Returns whether an acknowledgement may have taken effect. This includes calls that never completed and calls that
- * failed on a full disk, because the member may still report these acknowledgements later.
+ * found no majority, because the peer sends these acknowledgements when the leader is back.
  */
 function maybeAcked({ settled }: GroupDelivery): boolean {
   return settled?.how === 'ack' && !lost.has(settled.refused ?? '')

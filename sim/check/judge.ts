@@ -50,8 +50,6 @@ export interface PeerView {
   id: PeerId
   friends: number
   topics: TopicStatus[]
-  /** For each queue of the gateway workload, the number of unacknowledged messages that this peer stores. */
-  unacknowledged?: ReadonlyMap<string, number | undefined>
   timers: number
   registry: ReadonlyMap<string, Entry>
 }

@@ -1,5 +1,6 @@
 /** Runs all judges (the checkers of the guarantees), and reads every record again after the faults. */
 
+import { isQueued } from '../history.ts'
 import { Authentic } from './authentic.ts'
 import { Bounded } from './bounded.ts'
 import { ConfirmedLoss } from './confirmed.ts'
@@ -139,13 +140,13 @@ export class Judges {
     const most = plan.freshReaders ?? Number.POSITIVE_INFINITY
     const views = [...this.#evidence.views.values()].filter(({ peer }) => isHonest(plan, peer))
     const unused = new Set(isLast ? [] : this.#deleted.unused())
-    for (const topic of new Set(history.publications.map((publication) => publication.topic))) {
+    for (const [topic, publications] of Map.groupBy(history.publications, (publication) => publication.topic)) {
       if (reading.has(topic) || unused.has(topic)) continue
       reading.add(topic)
       const carries = (view: PeerView) => view.topics.some(({ name, held }) => name === topic && held === 'carry')
       const stranger = views.find((view) => !carries(view))
-      for (const { peer } of views.filter(carries).slice(0, most)) mesh.readAll(peer, topic)
-      if (stranger !== undefined) mesh.readAll(stranger.peer, topic)
+      const readers = [...views.filter(carries).slice(0, most), ...(stranger === undefined ? [] : [stranger])]
+      if (!publications.some(isQueued)) for (const { peer } of readers) mesh.readAll(peer, topic)
       const [first] = views
       if (first !== undefined && plan.workload.groups?.some((group) => group.topic === topic))
         mesh.readDead(first.peer, topic)

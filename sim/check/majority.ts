@@ -1,8 +1,9 @@
 /** Checks G9 against the disks: a commit needs a majority. Also tells the judges of logs where G9 has ended. */
 import { markOf, never } from '../disks/history.ts'
 import type { History } from '../history.ts'
+import { isServer } from '../shape.ts'
 import { type Coverage, tally } from './coverage.ts'
-import type { Evidence, Violation } from './judge.ts'
+import type { Evidence, Recorded, Violation } from './judge.ts'
 import { verdictOf } from './server-disks.ts'
 
 export interface Commit {
@@ -14,7 +15,7 @@ export interface Commit {
 }
 
 /** Returns when half of the voters of the partition, or by default of any partition, had lost data. */
-export function lostAt({ plan, history }: Evidence, log: string, partition?: number): number {
+export function lostAt({ plan, history }: Recorded, log: string, partition?: number): number {
   if (plan.damage === 'survivable') return never
   const ids = idsOf(history, log)
   const times = [...history.partitions].flatMap(([topic, stored]) => {
@@ -22,6 +23,16 @@ export function lostAt({ plan, history }: Evidence, log: string, partition?: num
     return ids.includes(id) && (partition === undefined || partition === Number(index)) ? stored.lostAt : []
   })
   return Math.min(...times)
+}
+
+/** Like `lostAt`, for the logs of a queue or group. With real processes, any server may be one of three voters. */
+export function queueLostAt(recorded: Recorded, queue: string): number {
+  const { plan, history } = recorded
+  if (history.disks.isWatched) return Math.min(...history.groups.logsOf(queue).map((log) => lostAt(recorded, log)))
+  const voters = Math.min(3, plan.peers.filter(isServer).length)
+  const losers = new Set<string>()
+  const last = history.peerNotes.find(({ peer, what }) => what === 'lost' && 2 * losers.add(peer).size >= voters)
+  return last?.at ?? never
 }
 
 export function minorityCommits(evidence: Evidence, commits: readonly Commit[]): Violation[] {

@@ -1,7 +1,7 @@
 /**
  * Checks the parts of G7 that are specific to queues. No message is received before its delay ends or after it expires,
  * and only one message is received per deduplication id. The checks allow for differences between the clocks of senders
- * and consumers.
+ * and leaders.
  */
 
 import type { Publication } from '../history.ts'
@@ -26,15 +26,16 @@ export function findingsInQueue(
   exemptions: Exemptions,
 ): Finding[] {
   const { publications } = evidence.history
-  const holders = queue.consumers.map(({ peer }) => peer)
+  // Any peer can lead the queue.
+  const peers = evidence.plan.peers.map(({ name }) => name)
   const same = new Map<string, GroupDelivery[]>()
   const wrong: Finding[] = []
   for (const one of deliveries) {
     const publication = publications[one.id ?? -1]
     if (publication === undefined) continue
-    const { attributes: { delayMs = 0, expiresMs = Number.POSITIVE_INFINITY } = {}, peer, at } = publication
+    const { attributes: { delayMs = 0, expiresMs = Number.POSITIVE_INFINITY } = {}, at } = publication
     const name = `${one.session.peer} received ${one.id} of ${queue.topic} at ${Math.round(one.at)} ms`
-    const spreadMs = clockSpread(evidence, [peer, ...holders], one.at) + turnMs
+    const spreadMs = clockSpread(evidence, peers, one.at) + turnMs
     if (one.at < at + delayMs - spreadMs)
       wrong.push({ at: one.at, text: `${name}, ${Math.round(at + delayMs - one.at)} ms before its time` })
     if (one.at > at + expiresMs + spreadMs)
@@ -61,7 +62,7 @@ function receivedTwice(id: string, deliveries: readonly GroupDelivery[], exempti
   const { at: askedAt, endedAt = 0 } = done.settled
   const { peer } = done.session
   return deliveries
-    .filter((next) => next.id !== done.id && next.at > endedAt && !exemptions.forgotten(peer, askedAt, next.at))
+    .filter((next) => next.id !== done.id && next.at > endedAt && !exemptions.between(askedAt, next.at))
     .map(({ session, id: again, at }) => ({
       at,
       text: `${session.peer} received ${again} at ${Math.round(at)} ms, which was sent as ${id}, as ${done.id} was that ${peer} had acknowledged`,

@@ -3,21 +3,17 @@
  * time handles it.
  */
 
-import { flagsOf } from '../fault/kinds.ts'
-import type { AskerPlan, GroupPlan, RequestPlan } from '../plan.ts'
+import type { RequestPlan } from '../plan.ts'
 import type { HandledRequest, SentRequest } from '../workload/request/history.ts'
 import { failureOf } from '../workload/request/responder.ts'
-import { clockSpread } from './clocks.ts'
 import { type Coverage, tally } from './coverage.ts'
-import { Exemptions } from './exemptions.ts'
+import { Disturbances } from './disturbances.ts'
 import { type Evidence, isHonest, type Judge, pausedMs, some, type Violation } from './judge.ts'
-import { pausesOf } from './trouble.ts'
 
-const leaseMs = 5_000
 /** The time for all peers to learn of a new responder (a guess). */
 const knownMs = 15_000
 const turnMs = 500
-/** The time for a reply to reach the requester, which takes a commit and a few network trips (a guess). */
+/** The time for a reply to reach the requester, which takes a few network trips (a guess). */
 const answerMs = 3_000
 /** After the faults, this many consecutive requests must get a reply or an error from a handler. */
 const answeredLast = 3
@@ -31,12 +27,12 @@ export class Answered implements Judge {
 
   coverage(): Coverage[] {
     return this.#plans().flatMap((plan) => {
-      const exemptions = new Exemptions(this.#evidence, groupFor(plan))
+      const disturbances = new Disturbances(this.#evidence)
       const handled = this.#evidence.history.requests.handled.filter(({ topic }) => topic === plan.topic)
       return [
         tally('G7', 'requests end in time', this.#sent(plan)),
-        tally('G7', 'requests have one handler, while connected', handled, ({ at, doneAt = at }) =>
-          exemptions.between(at, doneAt),
+        tally('G7', 'requests have one handler, while connected', handled, (each) =>
+          this.#whyUnheard(each, each.doneAt ?? each.at, disturbances),
         ),
       ]
     })
@@ -44,7 +40,7 @@ export class Answered implements Judge {
 
   verdict(): Violation[] {
     const wrong = this.#plans().flatMap((plan) => {
-      const exemptions = new Exemptions(this.#evidence, groupFor(plan))
+      const disturbances = new Disturbances(this.#evidence)
       const sent = this.#sent(plan)
       return [
         ...some(
@@ -52,10 +48,10 @@ export class Answered implements Judge {
           text,
         ),
         ...some(
-          sent.flatMap((request) => this.#outcome(request, exemptions)),
+          sent.flatMap((request) => this.#outcome(request, disturbances)),
           text,
         ),
-        ...some(this.#handled(plan, exemptions), text),
+        ...some(this.#handled(plan, disturbances), text),
       ]
     })
     return wrong.map((text) => ({ promise: 'G7', at: 0, text, ids: [] }))
@@ -66,10 +62,7 @@ export class Answered implements Judge {
     return this.#plans().flatMap((requests) => {
       if (!requests.responders.some(({ peer }) => isHonest(plan, peer))) return []
       const askers = requests.askers.filter(({ peer }) => isHonest(plan, peer) && !this.#isAnswered(requests, peer))
-      return some(
-        askers.filter((asker) => this.#canBeAnswered(requests, asker)),
-        ({ peer }) => `${peer} is not answered on ${requests.topic}`,
-      )
+      return some(askers, ({ peer }) => `${peer} is not answered on ${requests.topic}`)
     })
   }
 
@@ -92,13 +85,6 @@ export class Answered implements Judge {
     return last.length === answeredLast && last.every(isTold)
   }
 
-  /** If a responder's clock is ahead by the whole timeout, the responder treats every request as expired. */
-  #canBeAnswered({ responders }: RequestPlan, { peer, timeoutMs }: AskerPlan): boolean {
-    const { plan } = this.#evidence
-    const among = [peer, ...responders.map((responder) => responder.peer)]
-    return clockSpread(this.#evidence, among, plan.safetyMs + plan.livenessMs) + turnMs / 2 < timeoutMs
-  }
-
   #unended(request: SentRequest): string[] {
     const { peer, at, timeoutMs, outcome, diedAt } = request
     const endedAt = outcome?.at ?? diedAt ?? this.#evidence.history.now
@@ -107,7 +93,7 @@ export class Answered implements Judge {
     return [`${nameOf(request)} took ${Math.round(endedAt - at)} ms, and was to be over after ${timeoutMs}`]
   }
 
-  #outcome(request: SentRequest, exemptions: Exemptions): string[] {
+  #outcome(request: SentRequest, disturbances: Disturbances): string[] {
     const { number, outcome, timeoutMs, at } = request
     if (outcome === undefined) return []
     if (outcome.type === 'answered') {
@@ -118,24 +104,22 @@ export class Answered implements Judge {
       case 'RequestFailed':
         return outcome.text.includes(failureOf(number)) ? [] : [`${nameOf(request)} was told: ${outcome.text}`]
       case 'NoResponders':
-        return this.#absent(request, exemptions)
+        return this.#absent(request, disturbances)
       case 'RequestTimeout':
         if (outcome.at - at < timeoutMs * 0.99 - 2) return [`${nameOf(request)} was over after ${outcome.at - at} ms`]
-        return this.#unheard(request, exemptions)
+        return this.#unheard(request, disturbances)
       default:
-        return this.#hadDiskFault(request, outcome.at)
-          ? []
-          : [`${nameOf(request)} failed with ${outcome.code}: ${outcome.text}`]
+        return [`${nameOf(request)} failed with ${outcome.code}: ${outcome.text}`]
     }
   }
 
   /** Reports a `NoResponders` error as a violation if a responder had been open for a while and there was no fault. */
-  #absent(request: SentRequest, exemptions: Exemptions): string[] {
+  #absent(request: SentRequest, disturbances: Disturbances): string[] {
     const { history } = this.#evidence
     const { at, outcome, peer, topic } = request
     const since = at - knownMs
     const until = outcome?.at ?? at
-    if (!exemptions.isCalm(since, until) || startedIn(this.#evidence, since, until)) return []
+    if (!disturbances.isCalm(since, until) || startedIn(this.#evidence, since, until)) return []
     const there = history.requests.responders.filter(
       (each) => each.topic === topic && each.openedAt <= since && (each.endedAt ?? until) >= until,
     )
@@ -145,29 +129,33 @@ export class Answered implements Judge {
   }
 
   /** Reports a timeout as a violation if a handler finished in time and there was no fault. */
-  #unheard(request: SentRequest, exemptions: Exemptions): string[] {
+  #unheard(request: SentRequest, disturbances: Disturbances): string[] {
     const { at, timeoutMs, number } = request
     const done = this.#of(number).filter(({ doneAt }) => doneAt !== undefined && doneAt + answerMs <= at + timeoutMs)
-    if (!exemptions.isCalm(at - knownMs, at + timeoutMs)) return []
+    if (!disturbances.isCalm(at - knownMs, at + timeoutMs)) return []
     return done.map(({ peer, doneAt }) => `${nameOf(request)} was not told what ${peer} answered at ${doneAt} ms`)
   }
 
-  #handled(plan: RequestPlan, exemptions: Exemptions): string[] {
+  #handled(plan: RequestPlan, disturbances: Disturbances): string[] {
     const { requests } = this.#evidence.history
-    const responders = plan.responders.map(({ peer }) => peer)
     const byNumber = new Map<number, HandledRequest[]>()
     for (const one of requests.handled)
       if (one.topic === plan.topic) byNumber.set(one.number, [...(byNumber.get(one.number) ?? []), one])
     return [...byNumber].flatMap(([number, handled]) => {
       const request = requests.sent[number]
       if (request === undefined) return [`${handled[0]?.peer} was asked ${number}, which nobody asked`]
-      const spreadMs = clockSpread(this.#evidence, [request.peer, ...responders], request.at + request.timeoutMs)
-      const until = request.at + request.timeoutMs + spreadMs + turnMs
-      const late = handled.filter(({ at }) => at > until)
+      // A request carries the time that is left, so the time in transit is added to that.
+      const late = handled.filter(
+        (one) =>
+          one.at > request.at + 1.01 * request.timeoutMs + turnMs &&
+          this.#whyUnheard(one, one.at, disturbances) === undefined,
+      )
       const twice = handled.filter((one, i) =>
         handled
           .slice(0, i)
-          .some((before) => this.#isOpen(before, one.at) && exemptions.between(before.at, one.at) === undefined),
+          .some(
+            (before) => this.#isOpen(before, one.at) && this.#whyUnheard(before, one.at, disturbances) === undefined,
+          ),
       )
       return [
         ...late.map(({ peer, at }) => `${nameOf(request)} was handled by ${peer} at ${Math.round(at)} ms, too late`),
@@ -184,31 +172,18 @@ export class Answered implements Judge {
       (note) =>
         note.peer === peer && note.at >= at && note.at <= when && (note.what === 'killed' || note.what === 'power'),
     )
-    // A paused peer no longer counts as handling the request, because another responder takes over.
-    const paused = pausesOf(history, peer).some(({ at: from }) => from >= at && from <= when)
-    return !died && !paused && doneAt > when
+    return !died && doneAt > when
+  }
+
+  /** Returns a reason why the caller and the responder may not have heard each other, up to the time `to`. */
+  #whyUnheard({ peer, number }: HandledRequest, to: number, disturbances: Disturbances): string | undefined {
+    const request = this.#evidence.history.requests.sent[number]
+    return request && disturbances.silenceOf([peer, request.peer], request.at, to)
   }
 
   #of(number: number): HandledRequest[] {
     return this.#evidence.history.requests.handled.filter((handled) => handled.number === number)
   }
-
-  #hadDiskFault({ peer, at }: SentRequest, until: number): boolean {
-    return this.#evidence.history.faults.some(
-      ({ event, at: from, endedAt = Number.POSITIVE_INFINITY }) =>
-        flagsOf(event).disturbs === 'disk' &&
-        'peer' in event &&
-        event.peer === peer &&
-        from <= until &&
-        endedAt + turnMs >= at,
-    )
-  }
-}
-
-function groupFor({ topic, responders }: RequestPlan): GroupPlan {
-  const consumers = responders.map((responder) => ({ ...responder, nacks: 0, hangs: 0, extends: 0, drains: [] }))
-  const shared = { type: 'shared', leaseMs, maxReceives: 1_000, quorum: false, from: 'latest' } as const
-  return { ...shared, topic, name: '_respond', consumers }
 }
 
 function startedIn({ history }: Evidence, from: number, to: number): boolean {

@@ -9,7 +9,7 @@ import { isWanted } from '../workload/work/selectors.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { type Confirmation, copiesCoverage, earlyConfirmations, excuseOfLoss, lossOf } from './durability.ts'
 import { type Evidence, type Judge, type Recorded, some, type Violation } from './judge.ts'
-import { lostAt } from './majority.ts'
+import { queueLostAt } from './majority.ts'
 
 const journal = '$commits'
 
@@ -24,7 +24,7 @@ export class Work implements Judge {
     const orders = confirmedOrders(this.#evidence)
     const commits = this.#evidence.history.work.commits.filter(hasHappened)
     return [
-      copiesCoverage(this.#evidence, 'messages of classic queues', orders.map(confirmationOf)),
+      copiesCoverage(this.#evidence, 'messages of queues', orders.map(confirmationOf)),
       copiesCoverage(this.#evidence, 'commits', this.#confirmedCommits()),
       tally('G7', 'confirmed messages survive', orders, (order) => this.#whyLost(order)),
       tally('G7', 'whole commits survive', commits, (commit) => this.#whyTorn(commit)),
@@ -38,7 +38,7 @@ export class Work implements Judge {
       ...wrongs,
       ...refused.map((each) => `${nameOf(each)} was refused, but has sent`),
       ...this.#doubled(),
-      ...this.#doubledOnLog(),
+      ...this.#takenTwice(),
     ]
     return [
       ...earlyConfirmations(this.#evidence, confirmedOrders(this.#evidence).map(confirmationOf)),
@@ -87,18 +87,14 @@ export class Work implements Judge {
     )
   }
 
-  /** No fault lets two commits take one message of a queue on a log, while the log keeps a majority of its data. */
-  #doubledOnLog(): string[] {
-    const { plan, history } = this.#evidence
-    const isLost = (log: string) => lostAt(this.#evidence, log) <= history.now
-    if (!plan.workload.hasOrdersOnLog || history.gateways.queuesOnLogs.keys().some(isLost)) return []
+  /** No fault lets two commits take one message, while the queue's log keeps a majority of its data. */
+  #takenTwice(): string[] {
+    const { history } = this.#evidence
+    if (queueLostAt(this.#evidence, 'orders') <= history.now) return []
     const happened = history.work.commits.filter((commit) => commit.input !== undefined && hasHappened(commit))
     return [...Map.groupBy(happened, ({ input }) => input)]
       .filter(([, its]) => its.length > 1)
-      .map(
-        ([input, its]) =>
-          `order ${input} of a queue on a log was taken twice: by the commits ${its.map(({ id }) => id).join(' and ')}`,
-      )
+      .map(([input, its]) => `order ${input} was taken twice: by the commits ${its.map(({ id }) => id).join(' and ')}`)
   }
 
   /** After the faults, each order is processed once, and each message of a commit is stored once. */

@@ -1,6 +1,7 @@
 /** Finds the applications' messages in a stored batch. Each message begins with its id, or has the header `id`. */
 import { commitOf, decodeNotes, openBatch, recordsOfBlock } from '../../node/streams.ts'
 import type { History } from '../history.ts'
+import { payloadId } from '../payload.ts'
 import { markOf, type StoredBatch } from './history.ts'
 import { StoredPartition } from './partitions.ts'
 
@@ -15,7 +16,7 @@ export function noteBatch(history: History, batch: Batch): StoredBatch {
     fields: { topic, seq },
   } = batch.head
   const stored: StoredBatch = { topic, feed, author, seq, term: 0, copies: [] }
-  const records = topic.startsWith('$groups.') ? undefined : openBatch(batch)
+  const records = openBatch(batch)
   if (records === undefined) return stored
   if (topic.startsWith('$logs.')) return noteInLog(history, stored, records)
   history.disks.mark(markOf(feed, seq), stored)
@@ -28,7 +29,7 @@ export function noteBatch(history: History, batch: Batch): StoredBatch {
 }
 
 /** The last record of a log's batch has the leader's notes. The marks have the log's id, or its queue's name. */
-function noteInLog({ disks, partitions, gateways, now }: History, batch: StoredBatch, records: Records): StoredBatch {
+function noteInLog({ disks, partitions, groups, now }: History, batch: StoredBatch, records: Records): StoredBatch {
   const { term, committed, opening, hasBlocks } = decodeNotes(records.value(records.count - 1))
   const stored = { ...batch, term }
   const partition = partitions.get(batch.topic) ?? new StoredPartition(disks.endedReplicas)
@@ -45,8 +46,8 @@ function noteInLog({ disks, partitions, gateways, now }: History, batch: StoredB
   for (let at = 0; at < records.count - 1; at++) {
     const ids = hasBlocks
       ? Array.from(recordsOfBlock(Buffer.from(records.value(at))), ({ value }) => idIn(value))
-      : [Number(records.headers(at).id ?? idIn(records.value(at)))]
-    for (const id of ids) if (id >= 0) disks.mark(markOf(gateways.queuesOnLogs.get(log) ?? log, id), stored)
+      : [Number(records.headers(at).id ?? payloadId(records.value(at)) ?? idIn(records.value(at)))]
+    for (const id of ids) if (id >= 0) disks.mark(markOf(groups.queues.get(log) ?? log, id), stored)
   }
   return stored
 }

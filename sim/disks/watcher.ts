@@ -60,8 +60,7 @@ export class DiskWatcher {
 
   watch(disk: SimDisk): void {
     this.#disk = disk
-    // Most writes go to the control topics of groups, which matter only when a fault asks for a survey.
-    disk.onSettled = (path) => path.startsWith('topics/=0groups.') || this.#scan(path)
+    disk.onSettled = (path) => this.#scan(path)
   }
 
   /** Reads all changes, including the unsynced writes. Returns the copies that are gone. */

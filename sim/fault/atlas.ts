@@ -2,7 +2,6 @@
  * The fault atlas permits only the damage that the cluster must survive, so that the judges need to excuse no loss. The
  * idea is TigerBeetle's. This atlas decides at the moment of each fault, from the copies that the disks really hold.
  */
-import { isStopped } from '../check/group-voters.ts'
 import { isHonest } from '../check/judge.ts'
 import { type Copy, isIntact } from '../disks/history.ts'
 import { type Extent, topicOf } from '../disks/watcher.ts'
@@ -44,14 +43,13 @@ export class Atlas {
   #maySpareDisk(peer: string, damage: Damage): boolean {
     const { partitions } = this.#fleet.history
     const watcher = this.#fleet.watcherOf(peer)
-    // A member's newest heartbeats are seldom on another disk, and no client was promised that they are.
-    const needed = watcher.copiesIn().filter(({ batch }) => !/^\$(groups|logs)\./.test(batch.topic))
+    // A log needs a majority, and not a copy of each batch.
+    const needed = watcher.copiesIn().filter(({ batch }) => !batch.topic.startsWith('$logs.'))
     return (
       (damage === 'state' || needed.every((copy) => this.#isSpare(copy))) &&
       [...partitions.values()].every((partition) => partition.survives(watcher.id)) &&
       this.#hasSharedRegistry(peer) &&
-      (damage === 'rollback' || this.#leavesCouncil(peer, damage)) &&
-      (damage !== 'wipe' || this.#leavesGroups(peer))
+      (damage === 'rollback' || this.#leavesCouncil(peer, damage))
     )
   }
 
@@ -82,12 +80,5 @@ export class Atlas {
     const damaged = new Set(notes.filter(({ text }) => text === stateDamaged).map((note) => note.peer))
     const council = Math.min(councilMax, this.#plan.peers.filter(isServer).length)
     return 2 * (wipes.length + damaged.size) < council
-  }
-
-  /** The old identity of a wiped peer stays a voter in quorum groups. */
-  #leavesGroups(peer: string): boolean {
-    const [{ history }, plan] = [this.#fleet, this.#plan]
-    const wipes = [...history.peerNotes.filter(({ text }) => text === wiped), { peer, at: history.now }]
-    return !plan.workload.groups?.some((group) => isStopped({ plan, history }, group, wipes))
   }
 }

@@ -18,9 +18,9 @@ export interface Expectation {
   readonly isExact: boolean
   /**
    * The order that the source keeps through faults. In a mesh of several peers, subjects keep it only until their
-   * sender restarts (G3), and a classic queue keeps none.
+   * sender restarts (G3).
    */
-  readonly sourceOrder: 'always' | 'until-restart' | 'none'
+  readonly sourceOrder: 'always' | 'until-restart'
 }
 
 type Excuse = (sent: Sent, destination: string) => boolean

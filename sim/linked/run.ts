@@ -25,8 +25,7 @@ export async function runLinked(seed: number): Promise<LinkedResult> {
   await simulate({ peers: peersOf(shape), seed, limitMs: 30 * 3_600_000 }, async (world) => {
     const meshes = Map.groupBy(world.peers, ({ name }) => name.split('-')[0] as string)
     const stage: Stage = { world, meshes, ledger, say: (line) => void faults.push(`${world.now} ms: ${line}`) }
-    const classic = new Set(world.random() < 0.3 && shape.meshes.hub ? ['orders'] : [])
-    await connect(stage, shape, classic)
+    await connect(stage, shape)
     for (const peer of world.peers) peer.run(() => ledger.onStart(peer.name))
     const plan = Array.from({ length: shortFaults }, () => shortFault)
     const rare = [longOutage, ...(shape.special ? [shape.special === 'wipe' ? loseDisk : restoreSite] : [])]
@@ -37,19 +36,14 @@ export async function runLinked(seed: number): Promise<LinkedResult> {
       await fault(stage)
       stop()
     }
-    await judge(stage, shape, classic)
+    await judge(stage, shape)
   })
   return { shape: shape.name, violations: ledger.violations, counts: ledger.counts, faults }
 }
 
-/** `classic` names the queues that are not on a log at their sources. */
-async function connect({ world, meshes }: Stage, { links, flows }: Shape, classic: ReadonlySet<string>): Promise<void> {
+async function connect({ world, meshes }: Stage, { links, flows }: Shape): Promise<void> {
   const first = (mesh: string) => meshes.get(mesh)?.[0] as SimulatedPeer
-  for (const { kind, name, from } of flows) {
-    if (kind === 'subject') await first('hub').subjects().bindLog(name, `${name}/#`)
-    if (classic.has(name))
-      for (const mesh of from) await first(mesh).queue(name, { engine: 'classic', maxReceives: 0 }).stats()
-  }
+  for (const { kind, name } of flows) if (kind === 'subject') await first('hub').subjects().bindLog(name, `${name}/#`)
   for (const { hub, site, ...flows } of links) {
     const { invite } = await first(hub).links.invite(site, flows)
     await first(site).links.join(invite)
@@ -94,11 +88,11 @@ function send(peer: SimulatedPeer, mesh: string, { kind, name }: Flow, value: st
   return kind === 'topic' ? peer.publish(name, value) : peer.subjects().publish(`${name}/${mesh}/${peer.name}`, value)
 }
 
-async function judge({ world, meshes, ledger }: Stage, { flows }: Shape, classic: ReadonlySet<string>): Promise<void> {
+async function judge({ world, meshes, ledger }: Stage, { flows }: Shape): Promise<void> {
   await Promise.all(ledger.turns.values())
-  const orderOf = ({ kind, name, from }: Flow): Expectation['sourceOrder'] => {
+  const orderOf = ({ kind, from }: Flow): Expectation['sourceOrder'] => {
     if (from.every((each) => meshes.get(each)?.length === 1)) return 'always'
-    return classic.has(name) ? 'none' : kind === 'subject' ? 'until-restart' : 'always'
+    return kind === 'subject' ? 'until-restart' : 'always'
   }
   const places = flows.flatMap((flow) =>
     flow.to.map((mesh) => ({

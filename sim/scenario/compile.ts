@@ -88,7 +88,7 @@ function readersOf({ read }: ScenarioText, find: FindAt): ReaderPlan[] {
 }
 
 function groupPlansOf({ groups }: ScenarioText, find: FindAt): GroupPlan[] {
-  return groups.map(({ by, topic, name, type, from, lease, receives, quorum, ...each }, at) => {
+  return groups.map(({ by, topic, name, type, from, lease, receives, ...each }, at) => {
     const { concurrency, work, nacks, hangs, extends: extensions, poison, start, drains, away } = each
     return {
       topic,
@@ -96,7 +96,6 @@ function groupPlansOf({ groups }: ScenarioText, find: FindAt): GroupPlan[] {
       type,
       leaseMs: lease,
       maxReceives: receives,
-      quorum,
       from,
       consumers: find(by, ['groups', at, 'by']).map((peer) => ({
         peer,

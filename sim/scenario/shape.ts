@@ -60,7 +60,6 @@ const group = z.strictObject({
   from: z.enum(['earliest', 'latest'], says("takes 'earliest' or 'latest'")).default('earliest'),
   lease: duration.pipe(z.number().min(1_000, says('takes a time from 1s'))).default(5_000),
   receives: whole(1, 1_000).default(5),
-  quorum: z.boolean(says('takes true or false')).default(false),
   concurrency: whole(1, 1_000).default(8),
   work: duration.default(20),
   nacks: share.default(0),

@@ -1,4 +1,4 @@
-about: Workers share jobs by key; some die, one is cut off and one goes home, and with a quorum nothing is done twice.
+about: Workers share jobs by key; some die, one is cut off and one goes home, and each key keeps its order.
 lasts: 60s
 
 peers:
@@ -8,7 +8,7 @@ peers:
 publish:
   - { by: shop, topic: jobs, every: 150ms, bytes: 100-1KiB, keys: 20, from: 15s, until: 50s }
 groups:
-  - { by: worker, topic: jobs, name: work, type: key-shared, quorum: true, work: 50ms, nacks: 0.02, poison: 150 }
+  - { by: worker, topic: jobs, name: work, type: key-shared, work: 50ms, nacks: 0.02, poison: 150 }
 
 timeline:
   - { at: 20s, for: 3s, kill: [worker-0, worker-1], stagger: 8s }

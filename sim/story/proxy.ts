@@ -160,7 +160,6 @@ export function queueProxy<T>(ask: CallInside, inside: Queue<T>): Queue<T> {
     browse: (options) => ask(() => inside.browse(options)),
     purge: (options) => ask(() => inside.purge(options)),
     redrive: (options) => ask(() => inside.redrive(options)),
-    migrate: (options) => ask(() => inside.migrate(options)),
     push: (url, options) => ask(() => inside.push(url, options)),
     pushStatus: () => ask(() => inside.pushStatus()),
     stopPush: () => ask(() => inside.stopPush()),

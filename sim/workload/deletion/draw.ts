@@ -41,7 +41,6 @@ export function drawDeletions(
     type: random.pick(['shared', 'key-shared'] as const),
     leaseMs: random.pick([1_000, 5_000]),
     maxReceives: 20,
-    quorum: false,
     from: 'earliest' as const,
     consumers: consumers.map((peer) => drawConsumer(random, peer, safetyMs, undefined)),
   }

@@ -50,8 +50,6 @@ export class GatewayHistory {
   readonly finished = new Map<string, number>()
   /** The last error of each client, by queue and peer. */
   readonly failures = new Map<string, string>()
-  /** The names of the queues that are on logs, by the ids of these logs. */
-  readonly queuesOnLogs = new Map<string, string>()
   readonly #now: () => number
 
   constructor(now: () => number) {
@@ -92,9 +90,8 @@ export class GatewayHistory {
     return subscription
   }
 
-  learn(peer: string, { name, value, time, author }: Entry): void {
-    const [kind, queue = '', id = ''] = name.split('/')
-    if (kind === 'log' && queue.startsWith('$queues.') && value) this.queuesOnLogs.set(id, JSON.parse(value).queue.name)
+  learn(peer: string, { name, time, author }: Entry): void {
+    const [kind, queue = ''] = name.split('/')
     const key = `${queue} ${time}`
     if (kind === 'gone' && !this.deletions.has(key)) this.deletions.set(key, { queue, peer, at: this.#now() })
     if (kind === 'temporary') this.hosts.set(queue, (this.hosts.get(queue) ?? new Set<PeerId>()).add(author))

@@ -1,13 +1,13 @@
 /** A consumer of a group or queue. It writes each record to a store that rejects stale fencing tokens. */
 
 import { awaitedElsewhere } from '../../../node/base/tasks.ts'
-import { type GroupRecord, isError } from '../../../node/index.ts'
+import { type GroupRecord, isError, type QueueRecord } from '../../../node/index.ts'
 import { background } from '../../background.ts'
 import { type PayloadCheck, payloadId } from '../../payload.ts'
 import type { ConsumerPlan, GroupPlan } from '../../plan.ts'
 import { Rng } from '../../world/random.ts'
 import { entryOf } from '../deletion/history.ts'
-import { ifRefused } from '../refusal.ts'
+import { ifRefused, succeeds } from '../refusal.ts'
 import type { Stage, StagePeer } from '../stage.ts'
 import { type GroupDelivery, type GroupHistory, type GroupSession, groupOf, recordOf } from './history.ts'
 import type { Store } from './store.ts'
@@ -50,6 +50,7 @@ export class Consumer {
         drained = this.#drain(source, session)
         drained.catch(awaitedElsewhere)
         background(this.#watch(source, session))
+        if (this.options.group.from === 'latest') background(this.#awaitStart(source, session))
         if (plan.receive === undefined) await this.#consume(source, session)
         else
           for await (const records of source.receive(plan.receive)) {
@@ -95,7 +96,7 @@ export class Consumer {
     await this.#stage.world.sleep(at - this.#now)
     if (session.endedAt !== undefined) return
     session.drainAt = this.#now
-    await source.drain()
+    await source.drain().catch(ifRefused)
     session.drainedAt = this.#now
   }
 
@@ -105,6 +106,14 @@ export class Consumer {
       for await (const event of workSourceOf(peer, this.options.group).events())
         this.#history.reported.push({ peer: peer.name, group, at: this.#now, event })
       await this.#stage.world.sleep(retryMs)
+    }
+  }
+
+  /** A group has its start position once its leader has answered. */
+  async #awaitStart(source: WorkSource, session: GroupSession): Promise<void> {
+    while (session.endedAt === undefined && session.answeredAt === undefined) {
+      if (await succeeds(source.status())) session.answeredAt = this.#now
+      else await this.#stage.world.sleep(statusMs)
     }
   }
 
@@ -131,11 +140,11 @@ export class Consumer {
     await this.#settle(delivery, what === 'stale' ? 'nack' : 'ack', record)
   }
 
-  /** Identifies the group's incarnation by its last deletion time, because fencing tokens restart after a deletion. */
-  #life({ session }: GroupDelivery): number {
+  /** Identifies the group's incarnation, because fencing tokens restart after a deletion. */
+  #life({ session, log }: GroupDelivery): string | number {
     const { topic, name } = this.options.group
     const { deletions } = this.#stage.history
-    return deletions.knownBy(session.peer, [entryOf({ topic }), entryOf({ topic, group: name })])
+    return log ?? deletions.knownBy(session.peer, [entryOf({ topic }), entryOf({ topic, group: name })])
   }
 
   #fate({ id = 0 }: GroupDelivery): 'die' | 'hang' | 'extend' | 'refuse' | 'usual' {
@@ -182,7 +191,11 @@ export class Consumer {
     const wrong = this.#wrong(record, id)
     const unit = this.#unitOf(`${feed}/${index}`, key, id)
     const until = this.#now + this.#holdMs
-    return this.#history.hand({ session, id, feed, index, unit, attempt, token, until, wrong })
+    // A receipt begins with the id of the log that has lent the record.
+    const log = this.#stage.history.disks.isWatched
+      ? (record as QueueRecord<Uint8Array>).receipt.slice(0, 16)
+      : undefined
+    return this.#history.hand({ session, log, id, feed, index, unit, attempt, token, until, wrong })
   }
 
   #unitOf(record: string, key: string | undefined, id = -1): string {

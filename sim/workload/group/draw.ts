@@ -17,9 +17,8 @@ export function drawGroups(
       topic,
       name,
       type: random.pick(types),
-      leaseMs: random.pick([1_000, 2_000, 5_000, 5_000, 8_000]),
+      leaseMs: random.pick([1_000, 2_000, 5_000, 8_000, 30_000]),
       maxReceives: random.pick([2, 3, 5, 5, 20]),
-      quorum: random.chance(0.45),
       from: random.chance(0.85) ? 'earliest' : 'latest',
       consumers: peers.map((peer) => drawConsumer(random, peer, safetyMs, poison)),
     }

@@ -1,7 +1,7 @@
 /** The history of consumer groups and queues in a run. */
 
+import type { Entry } from '../../../node/cluster/registry/entry.ts'
 import type { FeedId, GroupEvent } from '../../../node/index.ts'
-import { openBatch } from '../../../node/streams.ts'
 import type { GroupPlan } from '../../plan.ts'
 import type { Effect } from './store.ts'
 
@@ -11,6 +11,8 @@ export interface GroupSession {
   peer: string
   group: string
   openedAt: number
+  /** When the group's leader first answered the session. Set only if the group starts at `latest`. */
+  answeredAt?: number
   endedAt: number | undefined
   failure: string | undefined
   drainAt: number | undefined
@@ -21,12 +23,13 @@ export interface GroupSession {
 /** The status of a group or a queue, as a member reports it. */
 export interface ReportedStatus {
   lag: number
-  deliveredTwice: readonly string[]
   counts?: { ready: number; inFlight: number; delayed: number }
 }
 
 export interface GroupDelivery {
   session: GroupSession
+  /** The id of the log that has lent the record. Unknown in runs with real processes. */
+  log?: string | undefined
   id: number | undefined
   feed: FeedId
   index: number
@@ -57,11 +60,12 @@ export interface Settled {
 
 export interface DeadLetter {
   group: string
+  id: number | undefined
   feed: string
   index: number
   reason: string
   attempts: number
-  /** When the dead letter was created, by the clock of the member that created it. */
+  /** When the dead letter was created, by the clock of the leader that created it. */
   time: number
 }
 
@@ -77,10 +81,8 @@ export class GroupHistory {
   readonly deliveries: GroupDelivery[] = []
   readonly dead: DeadLetter[] = []
   readonly reported: ReportedGroupEvent[] = []
-  /** The voters of quorum groups by control topic: each list of peer ids, and when it first reached another peer. */
-  readonly voters = new Map<string, { at: number; term: number; epoch: number; peers: string[] }[]>()
-  /** When each peer stored control messages of each author, by control topic, peer and author. */
-  readonly #heard = new Map<string, number[]>()
+  /** The names of the queues, also of the hidden queues of groups, by the ids of their logs. */
+  readonly queues = new Map<string, string>()
 
   readonly #now: () => number
 
@@ -115,30 +117,13 @@ export class GroupHistory {
     return delivery.settled
   }
 
-  onBatch(topic: string, peer: string, author: string | undefined): void {
-    if (!topic.startsWith('$groups.')) return
-    const key = `${topic} ${peer} ${author}`
-    const times = this.#heard.get(key) ?? []
-    this.#heard.set(key, times)
-    times.push(this.#now())
+  learn({ name, value }: Entry): void {
+    const [kind, log = '', id = ''] = name.split('/')
+    if (kind === 'log' && log.startsWith('$queues.') && value) this.queues.set(id, JSON.parse(value).queue.name)
   }
 
-  onQuorumBatch(batch: Parameters<typeof openBatch>[0]): void {
-    const { topic } = batch.head.fields
-    const lists = this.voters.get(topic) ?? []
-    this.voters.set(topic, lists)
-    const records = openBatch(batch)
-    for (let i = 0; records !== undefined && i < records.count; i++) {
-      const voters = JSON.parse(/"voters":(\{[^}]*\})/.exec(Buffer.from(records.value(i)).toString())?.[1] ?? 'null')
-      const { term, epoch } = lists.at(-1) ?? { term: 0, epoch: 0 }
-      if (voters && (voters.term - term || voters.epoch - epoch) > 0) lists.push({ at: this.#now(), ...voters })
-    }
-  }
-
-  /** Returns when `peer` first stored a control message of `author`, from the time `since` on. */
-  heardAt(group: GroupPlan, peer: string, author: string, since = 0): number {
-    const times = this.#heard.get(`${controlTopicOf(group)} ${peer} ${author}`)
-    return times?.find((at) => at >= since) ?? Number.POSITIVE_INFINITY
+  logsOf(queue: string): string[] {
+    return [...this.queues].flatMap(([id, name]) => (name === queue ? id : []))
   }
 
   processEnded(peer: string): void {
@@ -150,8 +135,13 @@ export function groupOf({ topic, name }: Pick<GroupPlan, 'topic' | 'name'>): str
   return `${topic}/${name}`
 }
 
-export function controlTopicOf({ topic, name }: GroupPlan): string {
-  return `$groups.${topic}.${name}`
+export function isQueue({ visibilityMs }: GroupPlan): boolean {
+  return visibilityMs !== undefined
+}
+
+/** Returns the name of the queue, or of the group's hidden queue. */
+export function queueNameOf(plan: GroupPlan): string {
+  return isQueue(plan) ? plan.topic : `$groups.${plan.topic}.${plan.name}`
 }
 
 /** Returns the id that group events use for this record. */

@@ -27,14 +27,14 @@ export function workSourceOf({ peer }: StagePeer, plan: GroupPlan): WorkSource {
 }
 
 export function groupIn(topic: Topic<Uint8Array>, plan: GroupPlan): Group<Uint8Array> {
-  const { name, type, leaseMs, maxReceives, quorum, from } = plan
-  return topic.group(name, { type, leaseMs, maxReceives, quorum, from })
+  const { name, type, leaseMs, maxReceives, from } = plan
+  return topic.group(name, { type, leaseMs, maxReceives, from })
 }
 
-/** Opens the queue. Senders use this function too, because every client must open a queue with the same settings. */
+/** Opens the queue. Senders use this function too, because a queue is FIFO only if it says so from the start. */
 export function queueOf(peer: StagePeer['peer'], plan: GroupPlan): Queue<Uint8Array> {
-  const { topic, type, visibilityMs = plan.leaseMs, maxReceives, quorum } = plan
-  return peer.queue(topic, { codec: 'bytes', fifo: type === 'key-shared', visibilityMs, maxReceives, quorum })
+  const { topic, type, visibilityMs = plan.leaseMs, maxReceives } = plan
+  return peer.queue(topic, { codec: 'bytes', fifo: type === 'key-shared', visibilityMs, maxReceives })
 }
 
 class QueueSource implements WorkSource {
@@ -62,7 +62,7 @@ class QueueSource implements WorkSource {
 
   async status(): Promise<ReportedStatus> {
     const { records: lag, ready, inFlight, delayed } = await this.#queue.stats()
-    return { lag, deliveredTwice: [], counts: { ready, inFlight, delayed } }
+    return { lag, counts: { ready, inFlight, delayed } }
   }
 
   events(): AsyncIterable<GroupEvent> {

@@ -63,7 +63,7 @@ export class Publisher {
         : queue.send(value, { confirm, ...(key === undefined ? {} : { groupId: key }), ...attributes }))
       history.ended(publication, { type: 'confirmed', at: world.time.elapsed(), ...receipt })
     } catch (error) {
-      history.ended(publication, outcomeOf(error, world.time.elapsed()))
+      history.ended(publication, outcomeOf(error, world.time.elapsed(), this.#queue !== undefined))
     }
     world.trace.text(`${publication.id} ${publication.outcome?.type}`)
   }
@@ -95,8 +95,9 @@ export class Publisher {
   }
 }
 
-function outcomeOf(error: unknown, at: number): Outcome {
-  if (isError(error, 'ConfirmTimeout')) {
+/** A queue may or may not have a message whose `send` has timed out. */
+function outcomeOf(error: unknown, at: number, isQueue: boolean): Outcome {
+  if (isError(error, 'ConfirmTimeout') && !isQueue) {
     const { feed, seq, copies } = error.data
     return { type: 'stored', at, feed: feed as never, seq, copies }
   }

@@ -22,13 +22,12 @@ export function drawQueue(
     leaseMs,
     visibilityMs: random.pick([1_000, 3_000, 8_000, 20_000]),
     maxReceives: random.pick([2, 3, 5, 5, 20]),
-    quorum: random.chance(0.3),
     from: 'earliest',
     consumers: workers.map((peer) => drawWorker(random, peer, safetyMs, poison)),
   }
   const asks = drawAsks(random)
   const keys = random.pick([1, 5, 20])
-  // Send more slowly in larger clusters, because each message causes work on every peer.
+  // Send more slowly in larger clusters, whose runs are slow anyway.
   const slower = Math.max(1, names.length / 6)
   const publishers = random.sample(names, random.int(1, 3)).map(
     (peer): PublisherPlan => ({
@@ -50,7 +49,7 @@ export function drawQueue(
 
 /**
  * Generates a queue consumer. Most queue consumers poll, and they hang or extend their leases more often than group
- * consumers. This exercises the case in which a member dies while another member holds a message borrowed from it.
+ * consumers. This exercises the case in which the leader dies while a consumer holds a message.
  */
 function drawWorker(random: Rng, peer: string, safetyMs: number, poison: number | undefined): ConsumerPlan {
   const { oneByOne, ...drawn } = drawConsumer(random, peer, safetyMs, poison)

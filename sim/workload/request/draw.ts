@@ -18,7 +18,7 @@ function drawResponder(random: Rng, peer: string, safetyMs: number): ResponderPl
     peer,
     startMs: random.chance(0.8) ? random.int(0, 2_000) : random.int(0, safetyMs >> 1),
     concurrency: random.pick([1, 4, 16]),
-    // The longest processing time exceeds a lease.
+    // The longest processing time exceeds the time after which a caller gives up on a silent responder.
     workMs: random.pick([1, 20, 200, 1_000, 6_000]),
     fails: random.chance(0.4) ? 0.2 * random.float() : 0,
     closes: comesAndGoes

@@ -34,7 +34,7 @@ export class Application {
     return this.#stage.history.now
   }
 
-  /** In a mixed cluster, only some peers consume, because the work of a queue grows with the square of their number. */
+  /** In a mixed cluster, only some peers consume, so that the run stays short. */
   get isWorker(): boolean {
     const { mixed, seed, peers } = this.#plan
     const workers = mixed === undefined ? peers : new Rng(`${seed}/workers`).sample(peers, mixedWorkers)
@@ -60,8 +60,7 @@ export class Application {
   }
 
   queue(name: string): Queue<number> {
-    const engine = name === 'orders' && this.#plan.workload.hasOrdersOnLog && ({ engine: 'log' } as const)
-    return this.peer.queue<number>(name, { maxReceives: 0, visibilityMs: 8_000, ...engine })
+    return this.peer.queue<number>(name, { maxReceives: 0, visibilityMs: 8_000 })
   }
 
   /** Resolves with undefined if the work fails with one of Grapevine's errors. */
