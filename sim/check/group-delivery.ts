@@ -158,7 +158,8 @@ export class GroupDeliveries {
     const seen = new Set<string>()
     return deliveries.flatMap((next) => {
       const before = last.get(next.feed)
-      const isAgain = seen.has(recordOf(next))
+      // Only the active peer of a group can hold several records of a unit, which then return together.
+      const isAgain = seen.has(recordOf(next)) && (next.unit === 'all' || next.index === before?.index)
       seen.add(recordOf(next))
       if (before !== undefined && next.index <= before.index) {
         if (isAgain || this.#exemptions.between(before.at, next.at) !== undefined) return []

@@ -2,16 +2,16 @@ import type { Mutant } from './mutant.ts'
 
 const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
-    name: 'expire-only-what-a-client-has-opened',
-    file: 'node/messaging/queue/rule-keeping.ts',
-    find: 'if (queues.memberOf(queue) === undefined && this.isKeptHere(queue))',
-    replace: 'if (false)',
-    why: 'after a restart, delayed jobs stay until a client looks at their queue',
+    name: 'expire-nothing-after-a-change-of-leader',
+    file: 'node/messaging/lending/leader/sends.ts',
+    find: 'const expires = this.expiryOf(headers, time)\n',
+    replace: "const expires = kind === 'new' ? this.expiryOf(headers, time) : undefined\n",
+    why: 'after a restart, delayed jobs stay in their queue',
   },
   {
     name: 'delete-by-the-own-consumers-alone',
     file: 'node/messaging/queue/usage.ts',
-    find: 'return [...new Set([me, ...asked, ...carriersOf(queue), ...users])]',
+    find: 'return [...new Set([me, ...asked, ...users])]',
     replace: 'return [me]',
     why: 'a rule deletes a queue under a consumer of another peer',
   },
@@ -46,8 +46,8 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'give-a-time-to-live-to-amqp-senders-only',
     file: 'node/messaging/queue/queue.ts',
-    find: '...rules.intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }, heldMs),',
-    replace: '...headersOf(asked, this.#parts.clock.now()),',
+    find: '...intake.headersFor(this.name, { ...asked, delayMs: options.delayMs }, heldMs),',
+    replace: "...intake.headersFor('' as TopicName, { ...asked, delayMs: options.delayMs }, heldMs),",
     why: 'messages that came through SQS never expire',
   },
   {

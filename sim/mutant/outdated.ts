@@ -5,11 +5,11 @@ export const outdatedMutants: readonly Mutant[] = [
   {
     name: 'commit-without-a-reservation',
     file: 'node/messaging/commit/commits.ts',
-    find: 'isLogFeed(receipt.receipt.slice(0, 32))',
+    find: 'receipt !== undefined && isLent(receipt)',
     replace: 'false',
     breaks: 'G7',
     workload: 'commits',
-    why: 'two workers commit results for one message of a queue on a log',
+    why: 'two workers commit results for one message of a queue',
   },
   {
     name: 'take-back-a-record-that-another-consumer-has',

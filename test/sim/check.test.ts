@@ -254,43 +254,6 @@ test('G4 names peers that differ, do not run or have no friends', () => {
   assert.equal(new Convergence(made.evidence).pending(), ['a does not run: the disk is odd'])
 })
 
-test('G4 lets the carriers of a queue differ only by acknowledged messages that they have removed', () => {
-  const isApart = (endOffset: number, open: number) => {
-    const made = new Made()
-    const viewWith = (peer: string, status: object, count: number) => {
-      const view = viewOf(peer, 2)
-      const topics = view.topics.map((topic) => ({ ...topic, ...status }))
-      made.evidence.views.set(peer, { ...view, topics, unacknowledged: new Map([['t', count]]) })
-    }
-    viewWith('a', { records: 2, endOffset: 2 }, 1)
-    viewWith('b', { records: 1, endOffset }, open)
-    return new Convergence(made.evidence).pending().length > 0
-  }
-  assert.equal([isApart(2, 1), isApart(2, 0), isApart(1, 1)], [false, true, true])
-})
-
-test('G4 lets a carrier keep orders without copies only behind a batch that it has lost', () => {
-  const isApart = ({ endOffset = 4, copies = 0, isDamaged = true, records = 3, wiped = [] }) => {
-    const made = new Made()
-    const viewWith = (peer: string, status: object) => {
-      const view = viewOf(peer, 2)
-      const topics = view.topics.map((topic) => ({ ...topic, name: 'moves', startOffset: 0, ...status }))
-      made.evidence.views.set(peer, { ...view, topics })
-    }
-    viewWith('a', { records, endOffset })
-    viewWith('b', { records: 2, endOffset: 2 })
-    made.history.work.orders.push({ peer: 'a', at: 0, group: 'g', copies } as never)
-    if (isDamaged) made.history.note('a', 'lost')
-    for (const peer of wiped) made.history.note(peer, 'lost')
-    return new Convergence(made.evidence).pending().length > 0
-  }
-  assert.not.ok(isApart({}))
-  assert.not.ok(isApart({ copies: 1, wiped: ['c'] }))
-  assert.ok(isApart({ copies: 2, wiped: ['c', 'c'] }))
-  for (const other of [{ endOffset: 3 }, { copies: 1 }, { isDamaged: false }, { records: 4, endOffset: 5 }])
-    assert.ok(isApart(other), JSON.stringify(other))
-})
-
 test('G5: timers and waiting bytes have bounds', () => {
   const made = new Made()
   made.evidence.views.set('a', { ...viewOf('a'), timers: 100_000 })

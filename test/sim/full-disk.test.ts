@@ -54,11 +54,7 @@ async function story(world, options) {
   await drains('draining with room')
 }
 
-const queues = {
-  'a classic queue': { engine: 'classic' },
-  'a classic FIFO queue': { engine: 'classic', fifo: true },
-  'a queue on a log': { engine: 'log' },
-}
+const queues = { 'a queue': {}, 'a FIFO queue': { fifo: true } }
 for (const [name, options] of Object.entries(queues))
   for (let seed = first; seed <= last; seed++)
     test(
@@ -70,13 +66,13 @@ for (const [name, options] of Object.entries(queues))
       { deadlineMs: 120_000 },
     )
 
-test('a resting member hands over its slots when its full disk refuses the only new message', () =>
+test('an idle queue delivers a message that the full disk of one member refuses', () =>
   simulate({ peers: 3, seed: 1 }, async (world) => {
     const [full, sender] = world.peers
     const received = new Set()
     for (const each of world.peers)
       each.run(async (peer) => {
-        for await (const message of peer.queue('jobs', { engine: 'classic', fifo: true }).consume()) {
+        for await (const message of peer.queue('jobs', { fifo: true }).consume()) {
           received.add(message.value)
           await message.ack()
         }

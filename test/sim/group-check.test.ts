@@ -1,8 +1,8 @@
 /** The judge of groups, on histories made by hand. */
 import * as assert from 'uvu/assert'
 import { GroupWork } from '../../sim/check/group-work.ts'
+import { StoredPartition } from '../../sim/disks/partitions.ts'
 import type { FaultEvent } from '../../sim/fault/kinds.ts'
-import { wiped } from '../../sim/history.ts'
 import type { GroupPlan } from '../../sim/plan.ts'
 import type { GroupDelivery, GroupSession } from '../../sim/workload/group/history.ts'
 import { groupStatsOf } from '../../sim/workload/group/stats.ts'
@@ -49,7 +49,7 @@ test('G7 finds nothing in a healthy group with a refusal, a death and a takeover
   work(story, b, 1, { unit: 'k1', token: 4 })
   const refused = made.hand(a, 2, { unit: 'k0' })
   made.ack(refused, 'nack')
-  work(story, a, 2, { unit: 'k0', attempt: 2 })
+  work(story, a, 2, { unit: 'k0', attempt: 2, token: 2 })
   made.hand(b, 3, { unit: 'k1', token: 4 })
   made.history.note('b', 'killed')
   made.history.processEnded('b')
@@ -181,34 +181,44 @@ const wrong: [name: string, RegExp, of: Partial<GroupPlan>, tell: (story: Story)
     },
   ],
   [
-    'a settlement of who has lost its lease',
-    /and could still settle it, when another had a later token/,
+    'a record that returns behind a later record of its key',
+    /handed f+\/0 .* after a of t\/g was handed f+\/1/,
     {},
-    ({ made, a }) => {
-      const late = made.hand(a, 0)
-      late.effect = { what: 'stale', at: made.now }
-      made.ack(late, 'nack')
+    (story) => {
+      story.made.ack(story.made.hand(story.a, 0), 'nack')
+      work(story, story.a, 1, { token: 2 })
+      work(story, story.a, 0, { token: 3, attempt: 2 })
     },
   ],
   [
-    'a settlement after the time for it',
-    /and could settle it at 66000 ms, after 65000 ms/,
+    'a settlement after the record has gone to another consumer',
+    /and could settle it at 66000 ms, after b of t\/g was handed/,
     {},
-    ({ made, a }) => {
+    ({ made, a, b }) => {
       const late = made.hand(a, 0)
-      made.now += 6_000
+      made.now += 5_000
+      made.hand(b, 0, { token: 2, attempt: 2 })
+      made.now += 1_000
       made.ack(late)
     },
   ],
   [
-    'a slot taken twice under one term',
-    /b took slot 3 of t\/g under term 2, after a under 2/,
+    'a lease that does not end',
+    /a hung with f+\/0 of t\/g at 65000 ms, and b waited for it until 67000 ms/,
     {},
-    ({ made }) => {
-      for (const peer of ['a', 'b']) {
-        const event = { type: 'slot-taken', slot: 3, term: 2, time: 0 } as const
-        made.history.groups.reported.push({ peer, group: 't/g', at: made.now, event })
-      }
+    ({ made, a }) => {
+      const late = made.hand(a, 0)
+      made.now += 8_000
+      made.ack(late)
+    },
+  ],
+  [
+    'a second log without a deletion',
+    /b of t\/g was handed .* from a second log/,
+    { type: 'shared' },
+    (story) => {
+      work(story, story.a, 0, { unit: 'r0', log: 'one' })
+      work(story, story.b, 1, { unit: 'r1', log: 'two' })
     },
   ],
   [
@@ -236,87 +246,87 @@ for (const [name, sentence, of, tell] of wrong) {
   })
 }
 
-/** One record delivered to both members, with and without a quorum. */
-function both(quorum: boolean, trouble: (made: Made) => void): string[] {
-  const story = begin({ quorum })
+/** Gives the group a log whose disks are watched. */
+function watch({ history }: Made): StoredPartition {
+  const partition = new StoredPartition()
+  history.disks.isWatched = true
+  history.partitions.set('$logs.one.0', partition)
+  history.groups.queues.set('one', '$groups.t.g')
+  history.logNames.learn('a', { name: 'log/$queues.hash/one', value: '{}' } as never)
+  return partition
+}
+
+/** `b` gets the record that `a` holds. Unless `b` is fenced off from `a`, both have it as their first delivery. */
+function both(trouble: (made: Made) => void, { isFenced }: { isFenced: boolean }): number {
+  const story = begin()
   const { made, a, b } = story
   made.publish()
   made.hand(a, 0)
   made.now += 1_000
   trouble(made)
   made.now += 1_000
-  made.hand(b, 0, { token: 2, attempt: 2 })
-  return verdictsOf(story)
+  made.hand(b, 0, isFenced ? { token: 2, attempt: 2 } : {})
+  return verdictsOf(story).length
 }
 
-test('G7 excuses partitions and slow links or disks only without a quorum', () => {
-  for (const kind of ['partition', 'delay', 'halfopen', 'reset', 'slowdisk', 'fulldisk'] as const) {
-    const cut = (made: Made) => fault(made, { ...apart, kind } as FaultEvent, 500)
-    assert.is(both(false, cut).length, 0, kind)
-    assert.is(both(true, cut).length, 1, kind)
-  }
-  const dark = (made: Made) => made.history.note('c', 'power')
-  assert.equal([both(false, dark).length, both(true, dark).length], [0, 1])
+const cut = (kind: string) => (made: Made) => fault(made, { ...apart, kind } as FaultEvent, 500)
+const pause = (peer: string) => (made: Made) => fault(made, { kind: 'pause', at: 0, forMs: 0, peer }, 100)
+const skew = (made: Made) => fault(made, { kind: 'skew', at: 0, forMs: 0, peer: 'a', skewMs: -9_000 }, 100)
+const death = (made: Made) => made.history.note('c', 'power')
+
+test('G7 excuses a delivery on both sides by no partition, pause, clock, disk or death', () => {
+  const faults = ['partition', 'delay', 'halfopen', 'reset', 'slowdisk', 'fulldisk'].map(cut)
+  for (const trouble of [...faults, pause('a'), skew, death]) assert.ok(both(trouble, { isFenced: false }) >= 2)
 })
 
-test('G7 excuses changed clocks, lost disks and members that have not met, but no pause and no death', () => {
-  const skew = (made: Made) => fault(made, { kind: 'skew', at: 0, forMs: 0, peer: 'a', skewMs: -9_000 }, 100)
-  const lost = (made: Made) => made.history.note('a', 'lost')
-  const pause = (made: Made) => fault(made, { kind: 'pause', at: 0, forMs: 0, peer: 'a' }, 100)
-  const other = (made: Made) => made.history.note('c', 'killed')
-  for (const quorum of [false, true]) {
-    assert.equal(
-      [skew, lost, pause, other].map((trouble) => both(quorum, trouble).length),
-      [0, 0, 1, 1],
+test('G7 lets the leader take a record from a silent consumer, or when a clock jumps, and counts that', () => {
+  const found = (trouble: (made: Made) => void) => both(trouble, { isFenced: true })
+  assert.equal([cut('partition'), pause('a'), skew].map(found), [0, 0, 0])
+  assert.equal([cut('slowdisk'), pause('c'), death].map(found), [1, 1, 1])
+  const story = begin()
+  cut('partition')(story.made)
+  work(story, story.a, 0)
+  const { excused } = new GroupWork(story.made.evidence).coverage().find(({ check }) => /lease/.test(check)) ?? {}
+  assert.equal(excused, { 'links were disturbed': 1 })
+})
+
+test('G7 does not excuse a forgotten acknowledgement by a partition, or by peers that stopped', () => {
+  const story = begin()
+  const { made, a, b } = story
+  made.publish()
+  fault(made, apart, 20_000)
+  work(story, a, 0)
+  for (const peer of ['a', 'c']) made.history.note(peer, 'killed')
+  made.now += 9_000
+  made.hand(b, 0, { token: 2, attempt: 2 })
+  assert.match(verdictsOf(story).join(), /again, which a had acknowledged/)
+})
+
+test('G7 ends only when half of the voters of the group have lost data', () => {
+  const found = (isHalf: boolean) =>
+    both(
+      (made) => {
+        const partition = watch(made)
+        made.history.note('a', 'lost')
+        if (isHalf) partition.lostAt = made.now
+      },
+      { isFenced: false },
     )
-    const early = begin({ quorum })
-    early.made.now = 3_000
-    early.made.hand(early.a, 0)
-    early.made.hand(early.b, 0)
-    assert.equal(verdictsOf(early), [])
-  }
+  assert.equal([found(false) > 0, found(true) > 0], [true, false])
 })
 
-test('G7 excuses no fault that missed the state of the group', () => {
-  const found = (trouble: (made: Made) => void) =>
-    both(true, (made) => {
-      made.history.disks.isWatched = true
-      trouble(made)
-    }).length
-  const lose = (peer: string, topic: string) => (made: Made) => made.history.note(peer, 'lost', '', { topics: [topic] })
-  const skew = (made: Made) => fault(made, { kind: 'skew', at: 0, forMs: 0, peer: 'c', skewMs: -9_000 }, 100)
-  assert.equal([lose('a', '$groups.t.g'), lose('a', 'other'), lose('c', '$groups.t.g'), skew].map(found), [0, 1, 1, 1])
-})
-
-test('G7 excuses the start of a group only until its members have met', () => {
-  for (const hasMet of [false, true]) {
-    const story = begin({ quorum: true })
-    const { made, a, b } = story
-    const { groups, disks } = made.history
-    disks.isWatched = true
-    made.now = 1_000
-    if (hasMet) groups.onBatch('$groups.t.g', 'b', 'a')
-    made.now = 3_000
-    for (const [slot, peer] of ['a', 'b'].entries())
-      groups.reported.push({ peer, group: 't/g', at: made.now, event: { type: 'slot-taken', slot, term: 1, time: 0 } })
-    made.hand(a, 0)
-    made.hand(b, 0)
-    assert.is(verdictsOf(story).length > 0, hasMet)
-  }
-})
-
-test('G7 excuses the loss of work that only two members knew, if both stopped', () => {
-  const found = (stopped: string[]) => {
+test('G7 tells a deleted group from its successor by their logs', () => {
+  const found = (log: string) => {
     const story = begin()
-    const { made, a, b } = story
-    made.publish()
-    work(story, a, 0)
-    for (const peer of stopped) made.history.note(peer, 'killed')
-    made.now += 9_000
-    work(story, b, 0, { token: 2, attempt: 2 })
-    return verdictsOf(story).length
+    watch(story.made)
+    story.made.publish()
+    work(story, story.a, 0, { log: 'one' })
+    story.made.delete(1, ['a', 'b'], 'gone/$groups.t.g')
+    story.made.now += 1
+    work(story, story.a, 0, { log })
+    return verdictsOf(story).length > 0
   }
-  assert.equal([found(['a']), found(['b', 'c']), found(['a', 'c'])], [1, 1, 0])
+  assert.equal(['one', 'two'].map(found), [true, false])
 })
 
 test('G7 names records that are not done, and their last member', () => {
@@ -333,7 +343,7 @@ test('G7 names records that are not done, and their last member', () => {
     /record 1 of t\/g is neither done .* handed out to b at 60500 ms as attempt 1, and not/,
   )
   assert.match(pending()[1] ?? '', /record 2 .* it was never handed out/)
-  made.history.groups.dead.push({ group: 't/g', feed, index: 1, reason: 'max-receives', attempts: 3, time: 0 })
+  made.history.groups.dead.push({ group: 't/g', id: 1, feed, index: 1, reason: 'max-receives', attempts: 3, time: 0 })
   work(story, a, 2)
   assert.equal(pending(), [])
   a.status = { ...a.status, lag: 4 } as never
@@ -345,19 +355,14 @@ test('G7 names records that are not done, and their last member', () => {
   assert.match(pending()[0] ?? '', /b drains t\/g since/)
 })
 
-test('G7 expects nothing of a quorum group that has lost the majority of its voters', () => {
-  for (const [quorum, text, pending] of [
-    [true, wiped, 0],
-    [true, 'a bit of a file', 2],
-    [false, wiped, 2],
-  ] as const) {
-    const { made, a } = begin({ quorum })
-    made.publish()
-    made.deliver(made.read({ fresh: true }), 0)
-    made.history.note('b', 'lost', text)
-    a.status = { ...a.status, lag: 1 } as never
-    assert.is(new GroupWork(made.evidence).pending().length, pending, `${quorum} ${text}`)
-  }
+test('G7 expects nothing of a group that has lost half of its voters', () => {
+  const { made, a } = begin()
+  const partition = watch(made)
+  made.publish()
+  a.status = { lag: 1 }
+  assert.is(new GroupWork(made.evidence).pending().length, 2)
+  partition.lostAt = made.now
+  assert.equal(new GroupWork(made.evidence).pending(), [])
 })
 
 test('G7: a group that starts at latest must finish what was published after its creation', () => {
@@ -369,114 +374,33 @@ test('G7: a group that starts at latest must finish what was published after its
   a.openedAt = made.now
   made.publish()
   made.now += 1_000
-  made.history.groups.onBatch('$groups.t.g', 'b', 'a')
+  a.answeredAt = made.now
   made.now += 1_000
   made.publish()
   const undone = () => new GroupWork(made.evidence).pending().flatMap((text) => text.match(/^record \d/) ?? [])
   assert.equal(undone(), ['record 2'])
   // A member that joins the existing group does not move its start.
   made.now += 1_000
-  made.history.groups.begin('a', 't/g')
-  made.history.groups.onBatch('$groups.t.g', 'b', 'a')
+  made.history.groups.begin('a', 't/g').answeredAt = made.now
   assert.equal(undone(), ['record 2'])
 })
 
-test('G7 counts only the consumer among the voters of an exclusive quorum group', () => {
-  const isExcused = (peer: string) => {
-    const { made, b } = begin({ quorum: true, type: 'exclusive' })
-    b.failure = 'GroupInUse'
-    made.history.groups.sessions.push({ ...b, peer: 'c', number: 2 })
-    made.publish()
-    made.deliver(made.read({ fresh: true }), 0)
-    made.history.note(peer, 'lost', wiped)
-    return !new GroupWork(made.evidence).pending().some((text) => text.includes('neither done'))
-  }
-  assert.equal(['a', 'b'].map(isExcused), [true, false])
-})
-
-test('G7 does not count a drained member among the voters of a quorum group', () => {
-  const isExcused = (drained: string[]) => {
-    const { made, a } = begin({ quorum: true })
-    const { sessions } = made.history.groups
-    sessions.push({ ...a, peer: 'c', number: sessions.length })
-    made.publish()
-    made.deliver(made.read({ fresh: true }), 0)
-    for (const session of sessions) if (drained.includes(session.peer)) session.drainedAt = made.now
-    made.now += 1_000
-    made.history.note('b', 'lost', wiped)
-    return !new GroupWork(made.evidence).pending().some((text) => text.includes('neither done'))
-  }
-  assert.equal([[], ['c'], ['b'], ['b', 'c']].map(isExcused), [false, true, false, false])
-})
-
-test('G7: records that both sides of a partition did must be reported', () => {
-  const story = begin()
-  const { made, a, b } = story
-  made.publish()
-  fault(made, apart, 5_000)
-  const { feed, index } = work(story, a, 0)
-  work(story, b, 0, { token: 2 })
-  assert.equal(verdictsOf(story), [])
-  assert.match(
-    new GroupWork(made.evidence).pending()[0] ?? '',
-    /nobody tells that f+\/0 of t\/g was done twice, by b at last/,
-  )
-  a.status = { ...a.status, deliveredTwice: [`${feed}/${index}`] } as never
-  assert.equal(new GroupWork(made.evidence).pending(), [])
-})
-
-for (const [name, how] of [
-  ['drained', undefined],
-  ['died', 'killed'],
-  ['lost power', 'power'],
-] as const)
-  test(`G7 sees that nobody takes over from a member that ${name}, in time`, () => {
-    const late = (afterMs: number, isTaken = true, isDraining = false) => {
-      const story = begin()
+for (const how of ['killed', 'power'] as const)
+  test(`G7 sees that an idle consumer does not get the record of a dead process in time (${how})`, () => {
+    const late = (afterMs: number, isTaken: boolean, servers = ['a', 'b', 'c']) => {
+      const story = begin({ leaseMs: 30_000 })
       const { made, a, b } = story
-      if (isDraining) b.drainAt = made.now
-      const slot = (peer: string, type: 'slot-taken', term: number) =>
-        made.history.groups.reported.push({ peer, group: 't/g', at: made.now, event: { type, slot: 0, term, time: 0 } })
-      slot('a', 'slot-taken', 1)
-      made.now += 20_000
-      if (how === undefined) Object.assign(a, { drainAt: made.now, drainedAt: made.now, endedAt: made.now })
-      else {
-        made.history.note('a', how)
-        made.history.processEnded('a')
-      }
+      made.evidence.plan.peers = servers.map((name) => ({ name, join: [] }))
+      made.hand(a, 0, { until: made.now + 30_000 })
+      made.history.note('a', how)
+      made.history.processEnded('a')
       made.now += afterMs
-      if (isTaken) slot('b', 'slot-taken', 2)
+      if (isTaken) made.hand(b, 0, { token: 2, attempt: 2 })
       return verdictsOf(story).length
     }
-    const leaseMs = how === undefined ? 0 : 5_000
-    assert.equal([late(leaseMs + 3_500), late(leaseMs + 6_000)], [0, 1])
-    assert.equal(
-      [late(leaseMs + 3_500, false), late(leaseMs + 6_000, false)],
-      [0, 1],
-      'a run that ends sooner says nothing',
-    )
+    assert.equal([late(16_000, true), late(18_000, true)], [0, 1])
+    assert.equal([late(16_000, false), late(18_000, false)], [0, 1], 'a run that ends sooner says nothing')
+    assert.is(late(18_000, false, ['a', 'b']), 0, 'one member of a pair is no majority')
   })
-
-test('G7 excuses a late takeover if the old identity of a lost disk is missing for a majority', () => {
-  for (const isWiped of [false, true]) {
-    const story = begin({ quorum: true })
-    const { made } = story
-    // Two of three stay: a majority, unless the third had another identity before.
-    made.history.groups.begin('c', 't/g')
-    made.now += 1_000
-    made.history.note('c', 'killed')
-    if (isWiped) made.history.note('c', 'lost', wiped)
-    made.history.processEnded('c')
-    made.now += 1_000
-    made.history.groups.begin('c', 't/g')
-    const event = { type: 'slot-taken', slot: 0, term: 1, time: 0 } as const
-    made.history.groups.reported.push({ peer: 'b', group: 't/g', at: made.now, event })
-    made.now += 20_000
-    made.history.note('b', 'killed')
-    made.history.processEnded('b')
-    made.now += 15_000
-    assert.is(verdictsOf(story).length, isWiped ? 0 : 1)
-  }
-})
 
 test.run()

@@ -29,7 +29,6 @@ const group: GroupPlan = {
   type: 'key-shared',
   leaseMs: 5_000,
   maxReceives: 3,
-  quorum: false,
   from: 'earliest',
   consumers: ['a', 'b'].map((peer) => ({ peer, ...consumer })),
 }
@@ -85,7 +84,7 @@ export class Made {
     this.evidence.plan = { ...plan, workload: { ...plan.workload, groups: [{ ...group, ...of }] } }
     const sessions = ['a', 'b'].map((peer) => this.history.groups.begin(peer, 't/g'))
     this.now = 60_000
-    for (const session of sessions) session.status = { lag: 0, deliveredTwice: [] } as never
+    for (const session of sessions) session.status = { lag: 0 }
     return sessions
   }
 

@@ -30,7 +30,7 @@ function work({ made }: Story, session: GroupSession, id: number, of: Partial<Gr
   made.ack(delivery)
 }
 
-test('G7 finds nothing in a healthy queue with delays, expiry and borrowed records', () => {
+test('G7 finds nothing in a healthy queue with delays, expiry and duplicates', () => {
   const story = begin()
   const { made, a, b } = story
   made.publish(1, { delayMs: 1_000 })
@@ -41,7 +41,7 @@ test('G7 finds nothing in a healthy queue with delays, expiry and borrowed recor
   work(story, a, 0)
   work(story, b, 1)
   made.ack(made.hand(a, 2, { unit: 'x' }), 'nack')
-  work(story, b, 2, { unit: 'x', attempt: 2 })
+  work(story, b, 2, { unit: 'x', attempt: 2, token: 2 })
   assert.equal(verdictsOf(story), [])
 })
 
@@ -83,7 +83,7 @@ const wrong: [name: string, RegExp, of: Partial<GroupPlan>, tell: (story: Story)
     ({ made, a, b }) => {
       for (let i = 0; i < 2; i++) made.publish(1, { dedupId: 'x' })
       made.hand(a, 0, { unit: 'x' })
-      made.hand(b, 1, { unit: 'x' })
+      made.hand(b, 1, { unit: 'x', token: 2 })
     },
   ],
   [
@@ -125,14 +125,12 @@ test('G7: a queue must end empty, with all done but expired records and duplicat
   made.publish(1, { dedupId: 'x' })
   made.publish(1, { dedupId: 'x' })
   made.publish(1, { priority: 3 })
-  const fresh = made.read({ fresh: true })
-  for (let id = 0; id < 4; id++) made.deliver(fresh, id)
   const pending = () => new GroupWork(made.evidence).pending()
   assert.is(pending().length, 3)
   work(story, a, 1)
   work(story, a, 3)
   assert.equal(pending(), [])
-  a.status = { lag: 0, deliveredTwice: [], counts: { ready: 0, inFlight: 1, delayed: 0 } }
+  a.status = { lag: 0, counts: { ready: 0, inFlight: 1, delayed: 0 } }
   assert.match(pending()[0] ?? '', /a says that 0 records of t\/g are not done: \{"ready":0,"inFlight":1,"delayed":0\}/)
 })
 

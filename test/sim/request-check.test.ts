@@ -144,7 +144,7 @@ for (const [name, sentence, tell] of wrong) {
   })
 }
 
-test('requests: a partition, a new responder and a full disk are excuses', () => {
+test('requests: a partition and a new responder are excuses, and a full disk is none', () => {
   const apart = begin()
   const halves: FaultEvent = { kind: 'partition', shape: 'halves', at: 0, forMs: 0, a: ['a'], b: ['b'] }
   apart.history.fault(halves).endedAt = apart.now + 500
@@ -157,10 +157,10 @@ test('requests: a partition, a new responder and a full disk are excuses', () =>
   const full = begin()
   full.history.fault({ kind: 'fulldisk', at: 0, forMs: 0, peer: 'b', spareBytes: 0 })
   fail(full, ask(full), 'StorageFull')
-  assert.equal(new Answered(full.evidence).verdict(), [])
+  assert.is(new Answered(full.evidence).verdict().length, 1)
 })
 
-test('requests: after the faults all are answered, unless the clock of the asker is behind by the timeout', () => {
+test('requests: after the faults all are answered, whatever the clocks say', () => {
   const made = begin()
   const pending = () => new Answered(made.evidence).pending()
   for (let i = 0; i < 3; i++) {
@@ -174,7 +174,7 @@ test('requests: after the faults all are answered, unless the clock of the asker
   assert.equal(pending(), ['b is not answered on t'])
   const { plan } = made.evidence
   made.evidence.plan = { ...plan, peers: [...plan.peers.slice(0, 1), { name: 'b', join: ['a'], skewMs: -6_000 }] }
-  assert.equal(pending(), [])
+  assert.equal(pending(), ['b is not answered on t'])
 })
 
 test.run()

@@ -138,12 +138,12 @@ peers: { a: 2 }
 publish:
   - { by: a-0, topic: jobs, every: 1s, keys: 4 }
 groups:
-  - { by: a, topic: jobs, name: work, type: key-shared, lease: 2s, quorum: true, drains: [10s], poison: 7 }
+  - { by: a, topic: jobs, name: work, type: key-shared, lease: 2s, drains: [10s], poison: 7 }
 `)
   assert.is(plan.workload.publishers[0]?.keys, 4)
   const consumer = { startMs: 1_000, concurrency: 8, workMs: 20, nacks: 0, hangs: 0, extends: 0, poison: 7 }
   const consumers = ['a-0', 'a-1'].map((peer) => ({ peer, ...consumer, drains: [10_000], awayMs: 2_000 }))
-  const settings = { type: 'key-shared', leaseMs: 2_000, maxReceives: 5, quorum: true, from: 'earliest' }
+  const settings = { type: 'key-shared', leaseMs: 2_000, maxReceives: 5, from: 'earliest' }
   assert.equal(plan.workload.groups, [{ topic: 'jobs', name: 'work', ...settings, consumers }])
 })
 

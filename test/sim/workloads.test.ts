@@ -9,15 +9,15 @@ const test = suite('sim')
 const records = 'confirmed records survive'
 const messages = 'confirmed messages survive'
 const appends = 'appends have a majority when confirmed'
-const quorum = 'deliveries are exclusive and in order, with a quorum'
+const fenced = 'deliveries are counted, fenced and in order'
 
 /** The workloads of each run, and the fewest cases that each check must judge. */
 const runs: [WorkloadKind[], Record<string, number>][] = [
   [['pubsub', 'bulk', 'durable', 'latecomer', 'large'], { [records]: 100, 'deliveries are in feed order': 300 }],
   [['pubsub', 'hostile', 'amnesia'], { 'deliveries are authentic': 10 }],
-  [['group'], { [records]: 10, [quorum]: 10 }],
-  [['queue'], { [records]: 10, [quorum]: 10 }],
-  [['fifo'], { [records]: 10, [quorum]: 10 }],
+  [['group'], { [records]: 10, [fenced]: 10 }],
+  [['queue'], { [records]: 10, [fenced]: 10 }],
+  [['fifo'], { [records]: 10, [fenced]: 10 }],
   [['request'], { 'requests end in time': 10 }],
   [['deletion'], { 'deletions survive': 2 }],
   [['log'], { [appends]: 10 }],
@@ -44,7 +44,6 @@ for (const [workload, least] of runs)
     async () => {
       const plan = drawPlan(1, { peers: 3, seconds: 10, workload })
       plan.timeline.push({ kind: 'bitflip', at: 8_000, forMs: 500, peer: 'p1', bits: 3 })
-      for (const group of plan.workload.groups ?? []) group.quorum = workload[0] !== 'deletion'
       const { coverage } = await passing({ ...plan, blackout: false })
       for (const [name, count] of Object.entries(least)) {
         const { judged = 0, excused = {} } = coverage.find(({ check }) => check === name) ?? {}
