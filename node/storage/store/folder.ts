@@ -6,7 +6,9 @@ import type { TopicName } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 
 const formatPath = 'format'
-/** The format of this release, which is the first with checksums in the state database. */
+/** The format of this release. */
+export const currentFormat = 5
+/** The first format with checksums in the state database. */
 export const checkedFormat = 4
 const topicsFolder = 'topics'
 const nameFile = 'name'
@@ -46,11 +48,11 @@ export async function checkFolder(disk: Disk, folder: string): Promise<Folder> {
       : `${folder} is not empty and is not a Grapevine data directory. Choose another directory.`
     throw new GrapevineError('FolderInvalid', message, { folder })
   }
-  if (format > checkedFormat) {
+  if (format > currentFormat) {
     throw new GrapevineError(
       'FolderTooNew',
-      `${folder} has format ${format}; this Grapevine reads up to ${checkedFormat}. Use a newer Grapevine, or another folder. If no newer release has used it, ${path} is damaged: delete that file.`,
-      { folder, format, supported: checkedFormat },
+      `${folder} has format ${format}; this Grapevine reads up to ${currentFormat}. Use a newer Grapevine, or another folder. If no newer release has used it, ${path} is damaged: delete that file.`,
+      { folder, format, supported: currentFormat },
     )
   }
   return { ...found, format }
@@ -58,7 +60,7 @@ export async function checkFolder(disk: Disk, folder: string): Promise<Folder> {
 
 /** The text keeps its length, so raising the format needs no free space. */
 export async function markFolder(disk: Disk): Promise<void> {
-  await writeText(disk, formatPath, `grapevine ${checkedFormat}\n`)
+  await writeText(disk, formatPath, `grapevine ${currentFormat}\n`)
 }
 
 async function hasKey(disk: Disk): Promise<boolean> {

@@ -285,7 +285,7 @@ test('the migration from format 1 continues after a kill at any batch', async ()
     assert.is((await refusal(machine.start())).code, 'StorageFull')
     const text = Buffer.alloc(12)
     await format.read(text, 0)
-    assert.is(text.toString(), written === 0 ? 'grapevine 1\n' : 'grapevine 4\n')
+    assert.is(text.toString(), written === 0 ? 'grapevine 1\n' : 'grapevine 5\n')
     machine.outcome = () => 'written'
     const { state, checked } = await machine.start()
     assert.equal([checked.loss, await textsOf(state)], [undefined, rows])

@@ -49,9 +49,9 @@ test('a folder on disk keeps batches and state over a restart, readable by its o
 
 test('a folder of a newer format, or one that is not ours, is refused and left as it is', async () => {
   const disk = memoryDisk()
-  await rewrite(disk, 'format', Buffer.from('grapevine 5\n'))
+  await rewrite(disk, 'format', Buffer.from('grapevine 6\n'))
   const error = await refusal(() => folder(disk).open(), 'FolderTooNew')
-  assert.equal([error.data.format, error.data.supported], [5, 4])
+  assert.equal([error.data.format, error.data.supported], [6, 5])
   await rewrite(disk, 'format', Buffer.from('something else'))
   await refusal(() => folder(disk).open(), 'FolderInvalid')
   const other = memoryDisk()
@@ -77,7 +77,7 @@ test('a folder that has lost its mark is taken for the key that is in it, and ma
     await rewrite(disk, 'token', Buffer.from('x'))
     if (left !== undefined) await rewrite(disk, 'format', left)
     use(await folder(disk).open())
-    assert.equal(Buffer.from(await bytesOf(disk, 'format')).toString(), 'grapevine 4\n')
+    assert.equal(Buffer.from(await bytesOf(disk, 'format')).toString(), 'grapevine 5\n')
   }
   const other = memoryDisk()
   await rewrite(other, 'key', Buffer.from('-----BEGIN OPENSSH PRIVATE KEY-----'))

@@ -176,7 +176,7 @@ test('a checkpoint syncs the segments, and removes the journal', async () => {
 test('an orderly stop removes the journal', async () => {
   const machine = await busy()
   await machine.run(machine.store.close())
-  assert.equal([machine.journals, machine.format], [[], 'grapevine 4\n'])
+  assert.equal([machine.journals, machine.format], [[], 'grapevine 5\n'])
   await machine.survivesPowerCut()
 })
 

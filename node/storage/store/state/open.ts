@@ -9,7 +9,7 @@
 import type { Clock, Disk, StateDb, StateLevel } from '../../../base/ports.ts'
 import type { StatePart } from '../../../base/types.ts'
 import { jsonOf } from '../../../base/wire/json.ts'
-import { checkedFormat, type Folder, markFolder } from '../folder.ts'
+import { checkedFormat, currentFormat, type Folder, markFolder } from '../folder.ts'
 import { openState } from '../state.ts'
 import { CheckedState } from './checked.ts'
 import { lossKey, nextKeptFolder, readLoss, type StateLoss, writeReport } from './loss.ts'
@@ -52,7 +52,7 @@ export async function checkState(parts: Parts): Promise<OpenedState> {
   const mark = await StateMark.open(disk)
   try {
     const { verdict, facts } = await intactState(parts, mark.latest)
-    if (folder.format !== checkedFormat) await markFolder(disk)
+    if (folder.format !== currentFormat) await markFolder(disk)
     await mark.reset({ ...verdict.head, facts })
     await level.files?.release()
     const state = new CheckedState({ level, mark, clock, onDamage: onStateDamage }, verdict)
@@ -68,7 +68,7 @@ async function headOf({ level, disk, folder }: Parts, mark: Mark | undefined): P
   const head = await readHead(level)
   // The first mark follows the migration, so an unfinished migration is then an outdated head.
   if (mark !== undefined) return head?.checkedTo === undefined ? head : undefined
-  if (head === undefined ? folder.format === checkedFormat : head.checkedTo === undefined) return head
+  if (head === undefined ? (folder.format ?? 0) >= checkedFormat : head.checkedTo === undefined) return head
   if (level.files?.wasRepaired) return head ?? unmigrated
   return (await migrate(level, disk, head).catch(unlessUnreadable)) ?? (await readHead(level)) ?? unmigrated
 }
