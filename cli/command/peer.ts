@@ -43,7 +43,7 @@ export const peer: Noun = {
     },
     rebalance: {
       description:
-        'Spread the replicas and leaders of logs, and of queues on logs, evenly over the running members. The moves continue if the command or any peer stops.',
+        'Spread the replicas and leaders of logs, queues and groups evenly over the running members. The moves continue if the command or any peer stops.',
       define: (command) =>
         command
           .option('--dry-run', 'only show the plan')

@@ -15,7 +15,6 @@ import type {
   PeerId,
   PeerStatus,
   Shortfall,
-  TopicName,
   TopicStatus,
 } from './types.ts'
 import type { Batch } from './wire/head.ts'

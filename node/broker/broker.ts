@@ -254,7 +254,7 @@ export class Broker {
     throw new GrapevineError('ConfirmTimeout', sentence, data)
   }
 
-  /** Returns the stored names of the queues on logs that would have no majority if this peer stopped. */
+  /** Returns the stored names of the queues that would have no majority if this peer stopped. */
   criticalQueues(): TopicName[] {
     const { logs } = this.#parts
     return [...logs.queues.catalog.byTopic].flatMap(([topic, { name }]) => {
@@ -264,7 +264,7 @@ export class Broker {
     })
   }
 
-  /** Returns the peers that vote on each queue on a log, by the queue's stored name. */
+  /** Returns the peers that vote on each queue, by the queue's stored name. */
   queueVoters(): Map<TopicName, QueueVoters> {
     const { logs } = this.#parts
     return new Map(

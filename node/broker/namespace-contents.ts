@@ -44,7 +44,7 @@ export function* storedSizes(
  * that no more messages are routed to the queues.
  */
 export async function contentsOf(parts: ContentParts): Promise<Content[]> {
-  const { topics, groups, queues, temporary, routing, policies, users, placement, logs } = parts
+  const { topics, queues, temporary, routing, policies, users, placement, logs } = parts
   const { catalog } = queues.rules
   const exchanges = await routing.exchanges()
   const durable = new Set(catalog.names())

@@ -1,7 +1,7 @@
 /**
  * Sends scheduled messages when they are due. They wait as delayed records in an internal queue, from which every peer
- * that replicates the queue consumes. One atomic commit sends the message, stores its next occurrence, and acknowledges the
- * record. See docs/internals/queues.md, "Schedules".
+ * that replicates the queue consumes. One atomic commit sends the message, stores its next occurrence, and acknowledges
+ * the record. See docs/internals/queues.md, "Schedules".
  */
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'

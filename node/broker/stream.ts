@@ -1,5 +1,5 @@
 /**
- * A stream is a queue on a log that lends no messages. Routing, confirmations and limits are those of the queue, and
+ * A stream is a queue that lends no messages. Routing, confirmations and limits are those of the queue, and
  * each consumer reads this peer's replica of the log from an offset of its own.
  */
 import { Wakeup } from '../base/async.ts'

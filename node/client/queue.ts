@@ -59,7 +59,7 @@ import { type Asked, connectionClosed } from './socket.ts'
 import { runTask } from './tasks.ts'
 import { copyOf, recordOf } from './topic.ts'
 
-export interface RemoteQueueParts<T> {
+export interface RemoteQueueParts {
   owner: RemoteOwner
   checks: SendChecks
   name: TopicName
@@ -69,14 +69,14 @@ export interface RemoteQueueParts<T> {
 
 export class RemoteQueue<T> implements BrokerQueue<T> {
   readonly name: TopicName
-  readonly #parts: RemoteQueueParts<T>
+  readonly #parts: RemoteQueueParts
   readonly #settings: SettingsSender
   readonly #group: RemoteGroup<T>
   readonly #acks: ReceiptAcks
   readonly #sharedOpen = singleFlight(this.open.bind(this))
   #hasNewSettings: boolean
 
-  constructor(parts: RemoteQueueParts<T>) {
+  constructor(parts: RemoteQueueParts) {
     this.name = parts.name
     this.#parts = parts
     const { codec: _, ...settings } = parts.options

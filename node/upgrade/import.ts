@@ -3,7 +3,7 @@
  * both kept their progress in a control topic. No single disk need hold all of that, so the running cluster imports:
  *
  * 1. Any peer that finds such a queue or group stores its settings, and then creates its log.
- * 2. The leader reads the control topic, and takes over the open records. It does so again when a late member brings more.
+ * 2. The leader reads the control topic, and takes over the open records, also those that a late member brings.
  * 3. Each peer removes the records of a queue's topic once the log has them.
  *
  * Each step can be repeated, and the control topics stay as they are, so a kill at any point loses nothing.

@@ -281,7 +281,7 @@ test('a full peer does not count as a copy while the others go on', () =>
     await b.fillDisk()
     assert.equal(await copies(), [2, 2])
     const shortfalls = await new Promise((resolve) => a.run(async (own) => resolve(await own.shortfalls())))
-    assert.equal(shortfalls.map(({ name, has }) => `${name} ${has}`).sort(), ['events 2', 'jobs 2'])
+    assert.equal(shortfalls.map(({ name, queue = name, has }) => `${queue} ${has}`).sort(), ['events 2', 'jobs 2'])
     await b.freeDisk()
     assert.equal(await copies(), [3, 3])
   }))

@@ -49,7 +49,7 @@ const values: Record<string, [Act, unknown[]]> = {
   ],
   'options of consume': [(peer, given) => peer.topic('a').group('g').consume(given), [null, new Map(), 7n]],
   seek: [(peer, to) => peer.topic('a').group('g').seek(to), [null, 'now', new Date(Number.NaN), new Map(), 7n]],
-  'visibilityMs of a queue': [(peer, visibilityMs) => peer.queue('q', { visibilityMs }), [null, 0, 7n]],
+  'visibilityMs of a queue': [(peer, visibilityMs) => peer.queue('q', { visibilityMs }), ['1', 0, 7n]],
   'delayMs of send': [(peer, delayMs) => peer.queue('q').send(1, { delayMs }), [null, -1, 7n]],
   'max of receive': [(peer, max) => peer.queue('q').receive({ max }), [null, 0, 7n]],
   'max of browse': [(peer, max) => peer.queue('q').browse({ max }), [null, 7n, -1]],

@@ -150,8 +150,6 @@ test('looking at what does not exist creates nothing, and options do not get aro
   const before = await stateOf(peer)
   const asFifo = await ask('viewer', 'POST /v1/queue/stats', { queue: 'unopened', options: { fifo: true } })
   assert.match(asFifo.text, /is refused/)
-  const browsed = await ask('viewer', 'POST /v1/queue/browse', { queue: orders, options: {}, max: 0 })
-  assert.is(browsed.text, '{"records":[]}')
   const absent = 'vhost-shop.absent'
   for (const route of readsByPost) {
     const input = inputOf(api[route as keyof typeof api], route, '')
@@ -159,8 +157,10 @@ test('looking at what does not exist creates nothing, and options do not get aro
   }
   await ask('viewer', 'POST /v1/group', { topic: news, group: 'absent', options: {} })
   await ask('viewer', 'GET /v1/log/group', { log: events, group: 'absent' })
+  await ask('shop', 'POST /v1/queue/stats', { queue: news, options: {} })
   for (const [route, input] of [
-    ['queue/stats', { queue: news, options: {} }],
+    ['queue/receive', { queue: news, options: {}, max: 1, waitMs: 0 }],
+    ['queue/stats', { queue: orders, options: { deadLetterExchange: 'vhost-shop.router' } }],
     ['queue/stats', { queue: orders, options: { maxLength: 1 } }],
     ['queue/configure', { queue: orders, options: {}, change: { paused: true } }],
     ['queue/redrive', { queue: orders, options: {}, to: news }],

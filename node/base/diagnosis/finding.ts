@@ -57,3 +57,9 @@ export function durationText(ms: number): string {
   const [size, unit] = units.find(([size]) => ms >= 2 * size) ?? [1_000, 's']
   return `${Math.floor(ms / size)} ${unit}`
 }
+
+/** A group's hidden queue has the name `$groups.TOPIC.GROUP`. */
+export function queueText(queue: string): string {
+  const [, topic, group] = /^\$groups\.(.+)\.([^.]+)$/.exec(queue) ?? []
+  return group === undefined ? `queue ${queue}` : `group ${group} on ${topic}`
+}

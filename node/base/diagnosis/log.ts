@@ -1,7 +1,7 @@
 import type { LogPartition } from '../types.ts'
 import { commandText } from '../wire/shell.ts'
 import type { Facts } from './facts.ts'
-import { type Finding, peerText, wrong } from './finding.ts'
+import { type Finding, peerText, queueText, wrong } from './finding.ts'
 
 export function logFindings({ logs = [], mesh = [], members = [] }: Facts): Finding[] {
   const nameOf = (id: string) => [...members, ...mesh].find((peer) => peer.id === id)?.name
@@ -19,7 +19,7 @@ export function logFindings({ logs = [], mesh = [], members = [] }: Facts): Find
     const fault =
       queue === undefined
         ? `Log ${name} has no quorum${where}, so appends fail. Reads still work`
-        : `Queue ${queue} (log ${name}) has no quorum, so it neither accepts nor delivers messages`
+        : `The ${queueText(queue)} (log ${name}) has no quorum, so it neither accepts nor delivers messages`
     return wrong(
       'log-waits',
       `${fault}. Unreachable voters: ${peers.join(', ')}.`,

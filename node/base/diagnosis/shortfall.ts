@@ -1,6 +1,6 @@
 import type { Member, Shortfall } from '../types.ts'
 import type { Facts } from './facts.ts'
-import { type Finding, many, peerText, risk, wrong } from './finding.ts'
+import { type Finding, many, peerText, queueText, risk, wrong } from './finding.ts'
 
 const subjects = {
   topic: ['few-copies', 'Replicas are missing for'],
@@ -12,14 +12,13 @@ const subjects = {
 const namedMax = 3
 
 export function shortfallFindings({ shortfalls = [], members = [], inventory }: Facts): Finding[] {
-  const queueNames = new Set<string>(inventory?.queues.map(({ storedName }) => storedName))
   const isDiskLow = inventory?.peers.some(({ disk }) => disk !== undefined && disk.freeBytes < disk.freeBytesMin)
   return [...Map.groupBy(shortfalls, ({ kind }) => kind)].map(([kind, all]) => {
     const [cause, sentence] = subjects[kind]
     const worstFirst = all.toSorted((a, b) => a.has - b.has)
     return wrong(
       cause,
-      `${sentence} ${listOf(worstFirst.map((each) => textOf(each, queueNames)))}.`,
+      `${sentence} ${listOf(worstFirst.map(textOf))}.`,
       isDiskLow && members.every(({ state }) => state === 'running')
         ? 'A peer that is low on disk does not count as a replica. Free some space there.'
         : adviceOf(members, all),
@@ -73,10 +72,10 @@ function listOf(names: readonly string[]): string {
   return `${names.slice(0, namedMax).join(', ')}${names.length > namedMax ? ` and ${names.length - namedMax} more` : ''}`
 }
 
-function textOf({ kind, name, partition, has, wanted }: Shortfall, queues: ReadonlySet<string>): string {
+function textOf({ kind, name, partition, queue, has, wanted }: Shortfall): string {
   const subject = {
-    topic: `${queues.has(name) ? 'queue' : 'topic'} ${name}`,
-    log: `partition ${partition} of log ${name}`,
+    topic: `topic ${name}`,
+    log: queue === undefined ? `partition ${partition} of log ${name}` : queueText(queue),
     council: 'the council, the peers that vote on who owns a name',
   }
   return `${subject[kind]} (${has} of ${wanted})`

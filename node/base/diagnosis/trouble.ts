@@ -85,7 +85,7 @@ export function troubleFinding(trouble: PeerEvent): Finding | undefined {
 const watermarks = ['diskFreeBytesMin', 'memoryWatermarkShare']
 
 /** At these limits the peer keeps working with reduced service, so reaching them is only a risk. */
-const mereRisks = ['memoryShareMax', 'topicsMax', 'cardsMax', 'cardTopicsMax', 'groupAttemptsMax']
+const mereRisks = ['memoryShareMax', 'topicsMax', 'cardsMax', 'cardTopicsMax']
 
 function limitFinding({ limit, reason }: Extract<PeerEvent, { type: 'limit-reached' }>): Finding {
   const [says = reason, ...advice] = reason.split(/(?<=\.) /)

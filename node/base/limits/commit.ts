@@ -22,7 +22,7 @@ export const commitLimits = {
   /** How long a running author has to finish its commit, and how long each further peer then has. */
   commitAuthorMs: 45 * second,
   commitTurnMs: 3 * second,
-  /** How long a queue on a log reserves messages for a commit that no peer finishes. It then delivers them again. */
+  /** How long a queue reserves messages for a commit that no peer finishes. It then delivers them again. */
   commitReserveMs: 600 * second,
   /** The unfinished commits that a peer handles after one fetch of the journal. */
   commitFinishedAtOnce: 1_000,

@@ -1,5 +1,5 @@
 /** Limits for queues, requests and exchanges. */
-import { KiB, MiB, second } from './units.ts'
+import { MiB, second } from './units.ts'
 
 export const queueLimits = {
   /** The default visibility timeout of a queue, as in SQS, and the shortest allowed timeout. */
@@ -7,36 +7,13 @@ export const queueLimits = {
   queueVisibilityMsMin: 100,
   /** The deduplication window, as in SQS. Only one message per deduplication id is delivered within this time. */
   queueDedupMs: 300 * second,
-  /** Deduplication ids that are always remembered, at 300 B each. Up to twice as many may be in memory. */
-  queueDedupMax: 100_000,
-  /** Messages tracked per deduplication id. Further messages are treated like the newest tracked message. */
-  queueDedupSentMax: 10_000,
-  /**
-   * Acknowledged messages stay on disk for deduplication while the queue is at most this large (guess). In a larger
-   * queue, the oldest deduplication ids are forgotten after a restart.
-   */
-  queueDedupBytes: 512 * MiB,
-  /**
-   * When a queue has been idle for `queueIdleMs` and its last segment has `queueIdleBytes`, the segment is closed, so
-   * that its acknowledged messages can be removed (guess).
-   */
-  queueIdleBytes: 4 * MiB,
+  /** How long a leader keeps the matches of an unused selector, and how far ahead it sets a timer. */
   queueIdleMs: 30 * second,
   /**
    * How long acknowledged messages are kept for a subscription on another peer that has gone silent. If the
    * subscription returns later, it misses those messages.
    */
   queueReaderMs: 600 * second,
-  /**
-   * The size at which a new batch is started for a delayed message. Such batches are small, because one delayed message
-   * keeps its whole batch on disk (guess).
-   */
-  queueDelayedBatchBytes: 128 * KiB,
-  /**
-   * Receipts that a queue remembers, at 300 B each. Above the limit, the receipts of settled messages are removed, so
-   * that at most twice as many receipts remain as there are messages in flight.
-   */
-  queueReceiptsMax: 1_000,
   /** The default timeout of a request. It leaves time for another responder, which takes over within 4 s. */
   requestMs: 10 * second,
   /** Requests per topic that are waiting for a response. Further requests fail with `TooManyRequests`. */
@@ -56,32 +33,9 @@ export const queueLimits = {
   /** The latest events that the leader of a queue or group keeps for listeners. A slower listener misses the others. */
   queueEventsMax: 1_000,
   /**
-   * The minimum time between two measurements of a queue with `maxLength` or `maxBytes`. Each measurement reads the
-   * whole backlog.
-   */
-  queueLengthMs: 50,
-  /** A queue that stays too long is checked again this often. After that, it waits for a message or the next sweep. */
-  queueLengthRetries: 40,
-  /** A queue with at most this many records is cheap to count, so it is counted again before it refuses a message. */
-  queueShortLength: 1_000,
-  /**
    * The message groups whose consumer a peer remembers. Above the limit, the longest idle group may change consumer.
    */
   queueGroupOwnersMax: 100_000,
-  /** How often a peer checks which consumers with a priority have room, and for how long other peers believe it. */
-  queueRankTickMs: 50,
-  queueRankHeardMs: 3 * second,
-  /** The classic queues with consumer priorities that a peer announces. In further queues, they apply per peer. */
-  queueRankedMax: 1_000,
-  /** How long the first message of a group waits for the group's usual consumer, before any consumer may take it. */
-  queueGroupClaimMs: 1 * second,
-  /** Delayed messages that a member holds in memory, at 300 B each. At the limit, later messages must wait too. */
-  queueDelayedMax: 100_000,
-  /**
-   * Replaces `groupBacklogMax` while some messages are waiting behind other messages of the same tenant. This takes 15
-   * MB. At the limit, other tenants must wait too.
-   */
-  queueCrowdedMax: 50_000,
   /** Priorities range from 0 (least urgent) to `queuePriorityMax`, as in JMS. `queuePriority` is the default. */
   queuePriorityMax: 9,
   queuePriority: 4,
@@ -109,10 +63,8 @@ export const queueLimits = {
    * not delete the queue, and checks again after `queueRecheckMs`.
    */
   queueSurveyMs: 4 * second,
-  /** How long a request for a single message waits for messages that a busy peer has not offered yet. */
+  /** How long a request for a single message waits for a leader that is busy or importing. */
   queueTakeMs: 3 * second,
-  /** How long a purge waits for the next of the messages that are on their way back from a consumer on a busy peer. */
-  queuePurgeMs: 15 * second,
   /** How soon a peer tries again when it lacks the answers to apply a queue's rule. */
   queueRecheckMs: 5 * second,
   /** How many members are asked whether a queue is in use, in addition to the peers that have the queue open. */
@@ -135,7 +87,7 @@ export const queueLimits = {
    * To prevent starvation, one in this many deliveries is the longest-waiting message, whatever its priority (guess).
    */
   queueFairEvery: 10,
-  /** The messages of a queue on a log, at 15 to 30 B each. Further sends fail with `QueueTooLong`. */
+  /** The messages of a queue, at 15 to 30 B each. Further sends fail with `QueueTooLong`. */
   queueIndexedMax: 50_000_000,
   /** Like `queueIndexedMax`, for the deduplication ids of five minutes (10,000 sends a second), at 130 B each. */
   queueRecentIdsMax: 3_000_000,
@@ -151,8 +103,6 @@ export const queueLimits = {
   queuePollMs: 20 * second,
   /** How long a message may take from the leader to the application. A later message is returned unseen (guess). */
   queueFreshMs: 2 * second,
-  /** How long a peer waits for the holder of a classic queue's message to judge a receipt. It then judges by itself. */
-  queueHolderMs: 5 * second,
   /** The pages of loans in one batch, at up to 100 KB each. */
   queuePagesPerWriteMax: 64,
   /** How many unused selectors keep their matches for `queueIdleMs`. */
@@ -163,13 +113,10 @@ export const queueLimits = {
   queueMovableMax: 50_000,
   /** How many bytes of finished messages may wait on disk behind an unfinished message. */
   queueCompactBytesMin: 64 * MiB,
-  /** How long a migration waits for the messages in flight. The queue delivers the remaining messages again. */
-  queueMigrationWaitMs: 10 * second,
   /** A peer remembers which queues have got this many waiting dead letters. Beyond that, retries make duplicates. */
   queuePartlyDeadMax: 200_000,
-  /** The default and the longest retention period of SQS. */
+  /** The default retention period of SQS. */
   queueRetentionMs: 345_600 * second,
-  queueRetentionMsMax: 1_209_600 * second,
   /** How many earlier SQS retention periods a queue remembers. It forgets the oldest first. */
   queueRetentionsMax: 32,
   /** How far a record's time can lie after the send: a send waits for a leader, and other peers advance our clock. */

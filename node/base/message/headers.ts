@@ -53,7 +53,7 @@ export const snsHeader = 'grapevine-sns'
 /** The prefix of the deduplication ids that an atomic commit gives to its messages. */
 export const commitDedupPrefix = 'grapevine-commit-'
 
-/** On a message that has moved from a classic queue to a log: its number of deliveries so far, or `finished`. */
+/** On a message that has moved from a queue's topic into its log: its number of deliveries so far, or `finished`. */
 export const movedHeader = 'grapevine-moved'
 
 export const scheduleHeaders = {

@@ -1,4 +1,3 @@
-import { isError } from '../errors.ts'
 import { invalidArgument } from '../validate.ts'
 import { parseSelector, type Selector } from './selector/selector.ts'
 
@@ -9,13 +8,4 @@ export function checkWhere(where: unknown): Selector | undefined {
   if (where === undefined) return undefined
   if (typeof where !== 'string') throw invalidArgument('where', where, `a selector, such as "region = 'eu'"`)
   return where.trim() === '' ? undefined : parseSelector(where)
-}
-
-export function isSelector(where: string): boolean {
-  try {
-    return checkWhere(where) !== undefined
-  } catch (error) {
-    if (isError(error, 'InvalidSelector')) return false
-    throw error
-  }
 }

@@ -31,7 +31,7 @@ export interface GroupOptions {
    * limit. Default: 5.
    */
   maxReceives?: number
-  /** The topic that receives the dead letters. Default: `<topic>.dead`. */
+  /** The queue that receives the dead letters. Default: `<topic>.dead`. */
   deadLetter?: string
   /**
    * Where a new group starts. With a `Date`, the group skips records that were published earlier. Default: `latest`.

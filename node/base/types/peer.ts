@@ -91,9 +91,11 @@ export interface RemovePeerOptions {
  * requires more replicas or voters than it has members.
  */
 export interface Shortfall {
-  /** `topic` includes queues. `council` is the set of members that decide by majority who owns a name. */
+  /** `log` includes queues and groups. `council` is the set of members that decide by majority who owns a name. */
   kind: 'topic' | 'log' | 'council'
   name: string
+  /** Set if the log stores this queue. */
+  queue?: string
   partition?: number
   /** The number of running replicas or voters. `wanted` is the required number. */
   has: number
@@ -269,15 +271,11 @@ export interface Peer extends AsyncDisposable {
   /** Lists the known topics, sorted by name, with the amount that this peer stores of each topic. */
   topics(): Promise<TopicStatus[]>
   /**
-   * Lists up to 1,000 consumer groups: the groups of `topic`, or all known groups if you omit `topic`. If a group's
-   * name and its topic's name together exceed 240 characters, only the peers that are members of the group list it.
+   * Lists up to 1,000 consumer groups: the groups of `topic`, or all known groups if you omit `topic`.
    * Rejects with `InvalidTopic`.
    */
   groups(topic?: string): Promise<GroupSummary[]>
-  /**
-   * Lists up to 1,000 queues, sorted by name. If a queue's name exceeds 240 characters, only the peers that use the
-   * queue list it.
-   */
+  /** Lists up to 1,000 queues, sorted by name. */
   queues(): Promise<QueueSummary[]>
   /**
    * Asks all peers of the cluster to describe themselves. Resolves with the responses that arrive within `timeoutMs`

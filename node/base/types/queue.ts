@@ -220,8 +220,8 @@ export interface QueueSummary extends Pick<QueueStats, 'name' | 'settings' | 'in
 export interface Queue<T> {
   readonly name: TopicName
   /**
-   * Sends a message. Resolves when the message is confirmed, in the same way as `Topic.publish`. Rejects with
-   * `InvalidOption`, `QueueTooLong`, or an error of `Topic.publish`.
+   * Sends a message. Resolves when a majority of the queue's replicas has stored it. Rejects with `InvalidOption`,
+   * `NoMajority`, `QueueTooLong`, or an error of `Topic.publish`.
    */
   send(value: T, options?: SendOptions): Promise<Receipt>
   /**

@@ -67,6 +67,7 @@ export interface Message<T> {
   headers: Headers
   /** When the record was published according to the publisher's clock, in ms since 1970. */
   time: number
+  /** The peer that has published the record. For a queue's message, the leader that has stored it. */
   publisher: PeerId
   feed: FeedId
   seq: number

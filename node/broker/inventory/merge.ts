@@ -106,7 +106,7 @@ export class Merger {
   }
 
   async queues(): Promise<InventoryQueue[]> {
-    const { queues, logs, placement, members } = this.#parts
+    const { queues, logs, placement } = this.#parts
     const { catalog } = queues.rules
     const list = this.#list
     const [rows, temporary, consumers, flows, pushes] = await Promise.all([

@@ -1,5 +1,7 @@
 /** Describes the queues that this peer leads, and the consumers of queues on this peer. */
+
 import { limits } from '../../base/limits.ts'
+import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import type { Partition } from '../../messaging/log/replica/partition.ts'
@@ -17,16 +19,24 @@ export function queueRows(parts: InventoryParts): Promise<Row<'queues'>[]> {
   const counts: (() => Promise<Row<'queues'> | []>)[] = []
   for (const [topic, { name }] of logs.queues.catalog.byTopic) {
     const partition = logs.partition(topic)
-    if (partition?.isLeading && !isOwn(name)) counts.push(() => onLog(parts, partition))
+    if (partition === undefined || isOwn(name)) continue
+    if (partition.isLeading || partition.voters.every((voter) => voter === logs.me))
+      counts.push(() => rowOf(parts, name, partition))
   }
   return countAll<(typeof counts)[number], Row<'queues'>>(clock, counts, (count) => count())
 }
 
-async function onLog({ logs, clock }: InventoryParts, partition: Partition): Promise<Row<'queues'> | []> {
+async function rowOf(parts: InventoryParts, name: TopicName, partition: Partition): Promise<Row<'queues'> | []> {
+  const { logs, clock } = parts
+  // A sole voter leads a moment after its start.
+  if (!partition.isLeading)
+    await logs.queues
+      .open(name)
+      ?.counts(limits.queueCountMs)
+      .catch(expecting(...operatingErrors))
   const leader = logs.queues.leaderOf(partition)
   await leader?.loaded
   if (!leader?.isCurrent) return []
-  const { name } = leader.queue
   const { ready, inFlight, delayed, dying } = await leader.count()
   const { index } = leader.state
   const isDue = (offset: number) => index.standingOf(offset) !== 'delayed'

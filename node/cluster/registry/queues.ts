@@ -63,8 +63,8 @@ export class QueueRegistry {
   }
 
   /**
-   * Returns one setting of a queue. `about` is the setting's name, such as `settings` or `sqs`. Returns undefined if the
-   * setting does not exist, or if the queue was deleted after the setting was written.
+   * Returns one setting of a queue. `about` is the setting's name, such as `settings` or `sqs`. Returns undefined if
+   * the setting does not exist, or if the queue was deleted after the setting was written.
    */
   get(queue: TopicName, about: string): string | undefined {
     return this.entry(queue, about)?.value

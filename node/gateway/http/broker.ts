@@ -62,6 +62,8 @@ export { browseMax }
 export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
   /** The visibility timeout in ms. Undefined if the peer runs in another process. */
   readonly visibilityMs: number | undefined
+  /** Whether the record is of an `exclusive` or `failover` group on a topic. */
+  readonly isOrdered?: boolean
   /**
    * Like `ack`, for callers that do not wait for the result. A busy peer may delay the acknowledgement in order to
    * replicate many acknowledgements at once. This method exists only if the peer runs in this process.
@@ -147,7 +149,7 @@ interface LocalPeer extends Peer {
 export interface Kept {
   groups: GroupSummary[]
   queues: QueueSummary[]
-  /** The end offset of each queue on a log of which this peer has a replica. */
+  /** The end offset of each queue of which this peer has a replica. */
   queueEnds?: ReadonlyMap<string, number>
 }
 

@@ -130,11 +130,9 @@ class ConsumerSession {
     this.#group = log ? this.#broker.log(topic).group(group, options) : groupOf(this.#broker, opening)
     this.#topic = topic
     this.#asked = { concurrency, ...(where !== undefined && { where }) }
-    const { type } = options
-    this.#isInOrder = log || type === 'exclusive' || type === 'failover'
-    const { leaseMs = limits.groupLeaseMs, visibilityMs = limits.queueVisibilityMs } = opening.options
+    this.#isInOrder = log
     this.#consume(this.#group)
-    this.#setVisibility(opening.queue ? visibilityMs : leaseMs)
+    this.#setVisibility(options.visibilityMs ?? options.leaseMs ?? limits.groupLeaseMs)
     if (opening.queue) this.#list(concurrency)
   }
 
@@ -204,7 +202,8 @@ class ConsumerSession {
   }
 
   #send(records: BrokerRecord[]): Promise<void> {
-    const [{ attempt, fencingToken, visibilityMs }] = records as [BrokerRecord]
+    const [{ attempt, fencingToken, visibilityMs, isOrdered }] = records as [BrokerRecord]
+    if (isOrdered) this.#isInOrder = true
     const now = Date.now()
     this.#setVisibility(visibilityMs ?? this.#visibilityMs)
     if (!this.#isAnyWaiting()) this.#takenAt = now

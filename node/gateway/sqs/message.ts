@@ -43,8 +43,8 @@ export function messageIdOf(feed: FeedId, index: number): string {
 }
 
 /**
- * On a log, a message's sequence number follows from its offset, whichever peer took the message. The numbers begin
- * above those of a classic queue, which come from the sender's clock.
+ * A message's sequence number follows from its offset, whichever peer took the message. The numbers begin
+ * above those of imported messages, which come from the sender's clock.
  */
 export function sequenceOf(
   { feed, index }: { feed: FeedId; index: number },

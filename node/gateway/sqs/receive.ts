@@ -31,7 +31,7 @@ export async function receiveMessage(call: Call): Promise<object> {
   const { room, leftMs } = await roomIn(call, queue, waitMs)
   if (room === 0) return {}
   const how = { max: Math.min(max, room), waitMs: leftMs, signal, runs: queue.isFifo }
-  // The leader of a queue on a log also knows the attempts that were made through other peers.
+  // The leader of a queue also knows the attempts that were made through other peers.
   const records = await queue.core.receive(how, {
     holder,
     attemptId: isKnown ? undefined : attempt,

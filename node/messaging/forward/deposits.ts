@@ -1,5 +1,5 @@
 /**
- * Stores forwarded messages once and in order, in a log or in a queue on a log. The leader leaves out the messages
+ * Stores forwarded messages once and in order, in a log or in a queue. The leader leaves out the messages
  * whose positions it knows, and commits the new positions in the same batch as the other messages.
  */
 import { GrapevineError } from '../../base/errors.ts'

@@ -83,7 +83,7 @@ class QueueSource implements Source<Taken> {
     this.#receiving = receiving.catch(awaitedElsewhere)
     const records = await receiving
     const log = this.#parts.catalog.find(this.#queue.name)
-    // A message that was moved from a classic queue keeps its feed.
+    // An imported message keeps its feed.
     const last = records.reduce((most, { feed, index }) => (feed === log?.feed ? Math.max(most, index) : most), -1)
     const originOf = log === undefined || last < 0 ? undefined : await this.#parts.origins.upTo(log.topic, last)
     return records.map((record) => {

@@ -17,7 +17,7 @@ export interface ConfirmOptions {
   readonly mayStayInZone?: true | undefined
   /** If set, a control message waits for the same copies as a record. */
   readonly isReplicated?: boolean | undefined
-  /** If set, a queue on a log takes the record even above its length limit. */
+  /** If set, a queue takes the record even above its length limit. */
   readonly isForced?: boolean | undefined
   /** If set, the record is dropped when its topic has been deleted. By default, publishing recreates the topic. */
   readonly needsTopic?: true

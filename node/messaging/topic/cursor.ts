@@ -223,7 +223,7 @@ export function parseCursorState(text: string): CursorState | undefined {
   return isCursorState(state) ? { ...state, begun: state.begun ?? state.since } : undefined
 }
 
-export const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
 
 function isByStart(value: unknown): value is ByStart {
   if (typeof value !== 'object' || value === null) return false

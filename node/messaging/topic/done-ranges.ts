@@ -11,13 +11,8 @@ export interface DoneRanges {
 type Range = Readonly<[from: number, to: number]>
 
 export function isDone({ low, ranges }: Readonly<DoneRanges>, index: number): boolean {
-  return index < low || overlapsAny(ranges, index)
-}
-
-/** Whether any index from `first` to `last` lies in one of these ascending ranges. */
-export function overlapsAny(ranges: readonly Range[], first: number, last = first): boolean {
-  const range = ranges[countUpTo(ranges, last) - 1]
-  return range !== undefined && range[1] > first
+  const range = ranges[countUpTo(ranges, index) - 1]
+  return index < low || (range !== undefined && range[1] > index)
 }
 
 /**
@@ -44,17 +39,6 @@ export function markAll(done: DoneRanges, { low, ranges }: Readonly<DoneRanges>)
 
 export function countDone({ low, ranges }: Readonly<DoneRanges>): number {
   return ranges.reduce((sum, [from, to]) => sum + to - from, low)
-}
-
-/** Counts the done indexes in [from, to). */
-export function countDoneIn({ low, ranges }: Readonly<DoneRanges>, from: number, to: number): number {
-  let count = Math.max(0, Math.min(low, to) - from)
-  for (let at = ranges.length > 0 ? countUpTo(ranges, to - 1) - 1 : -1; at >= 0; at--) {
-    const range = ranges[at] as Range
-    if (range[1] <= from) break
-    count += Math.min(range[1], to) - Math.max(range[0], from)
-  }
-  return count
 }
 
 /** Adds [from, to) and merges adjacent ranges. Returns false if a new range would exceed `rangesMax`. */

@@ -6,7 +6,6 @@
 import { Wakeup } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { sendHeaders } from '../../base/message/headers.ts'
 import type { Meter } from '../../base/ports.ts'
 import { expecting } from '../../base/tasks.ts'
 import type { FeedId, Headers, PeerId, Receipt } from '../../base/types.ts'
@@ -34,7 +33,7 @@ export interface Sink extends ConfirmOptions {
   onFailed(count: number, bytes: number, error: unknown, from: number): void
 }
 
-/** The one way to store a record, whoever sends it. A queue on a log has a writer of its own. See `Publisher`. */
+/** The one way to store a record, whoever sends it. A queue has a writer of its own. See `Publisher`. */
 export interface RecordWriter {
   readonly hasRoom: boolean
   room(): Promise<void>
@@ -93,14 +92,13 @@ class OpenBatch {
   readonly runs: Run[] = []
   readonly body = new BodyBuilder()
   bytes = 0
-  bytesMax: number = limits.batchBytesMax
 
   get isFull(): boolean {
-    return this.body.count >= limits.batchRecordsMax || this.bytes >= this.bytesMax
+    return this.body.count >= limits.batchRecordsMax || this.bytes >= limits.batchBytesMax
   }
 
-  hasRoom(bytes: number, bytesMax: number, count: number): boolean {
-    return this.body.count + count <= limits.batchRecordsMax && this.bytes + bytes <= Math.min(this.bytesMax, bytesMax)
+  hasRoom(bytes: number, count: number): boolean {
+    return this.body.count + count <= limits.batchRecordsMax && this.bytes + bytes <= limits.batchBytesMax
   }
 
   add(record: RecordInput, bytes: number, sink: Sink): void {
@@ -150,8 +148,7 @@ export class Publisher implements RecordWriter {
   /** Copies the record into the queue, and returns its size in a batch. Throws `QueueFull` or `RecordTooLarge`. */
   enqueue(record: Omit<RecordInput, 'time'>, sink: Sink): number {
     const bytes = recordSize(record)
-    const isDelayed = record.headers?.[sendHeaders.notBefore] !== undefined
-    this.#batchFor(bytes, isDelayed ? limits.queueDelayedBatchBytes : limits.batchBytesMax).add(record, bytes, sink)
+    this.#batchFor(bytes).add(record, bytes, sink)
     this.#onQueued(bytes)
     return bytes
   }
@@ -167,28 +164,29 @@ export class Publisher implements RecordWriter {
   enqueueTogether(records: readonly RecordInput[], sink: Sink): boolean {
     const sizes = records.map((record) => recordSize(record))
     const bytes = sizes.reduce((sum, each) => sum + each, 0)
-    const isDelayed = records.some(({ headers }) => headers?.[sendHeaders.notBefore] !== undefined)
-    const bytesMax = isDelayed ? limits.queueDelayedBatchBytes : limits.batchBytesMax
-    if (!this.hasRoom || records.length > limits.batchRecordsMax || (records.length > 1 && bytes > bytesMax))
+    if (
+      !this.hasRoom ||
+      records.length > limits.batchRecordsMax ||
+      (records.length > 1 && bytes > limits.batchBytesMax)
+    )
       return false
-    const batch = this.#batchFor(bytes, bytesMax, records.length)
+    const batch = this.#batchFor(bytes, records.length)
     for (const [i, record] of records.entries()) batch.add(record, sizes[i] as number, sink)
     this.#onQueued(bytes)
     return true
   }
 
   /** Returns a queued batch with space for `bytes`, starting a new batch if needed. Throws `QueueFull`. */
-  #batchFor(bytes: number, bytesMax: number = limits.batchBytesMax, count = 1): OpenBatch {
+  #batchFor(bytes: number, count = 1): OpenBatch {
     if (!this.hasRoom) {
       const message = `${limits.publishQueueBytesMax} bytes are waiting to be written: await earlier publishes, or use publishMany, which waits by itself`
       throw new GrapevineError('QueueFull', message, { limitBytes: limits.publishQueueBytesMax })
     }
     let batch = this.#queue.at(-1)
-    if (!batch?.hasRoom(bytes, bytesMax, count)) {
+    if (!batch?.hasRoom(bytes, count)) {
       batch = new OpenBatch()
       this.#queue.push(batch)
     }
-    batch.bytesMax = Math.min(batch.bytesMax, bytesMax)
     return batch
   }
 

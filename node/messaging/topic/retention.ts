@@ -27,7 +27,7 @@ export interface RetentionOptions {
   settings(topic: TopicName): StoredSettings
   /** Whether the peer's limits also spare what the groups and durable subscriptions of a topic need. */
   neverDrop: boolean
-  /** Whether the topic has messages that a queue has yet to import, or the messages of subjects. The peer's limits remove none of those. */
+  /** Whether the peer's limits must spare the topic: it has the messages of subjects, or a queue has yet to import it. */
   isSpared(topic: TopicName): boolean
   /** Returns the size of the logs of queues on this peer, which count towards `totalBytesMax`. */
   queuedBytes(): number

@@ -1,4 +1,4 @@
-/** Validates and encodes records, and passes them to a topic's publisher or to a queue's engine. */
+/** Validates and encodes records, and passes them to a topic's publisher or to a queue's writer. */
 
 import { Wakeup } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'

@@ -56,7 +56,7 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
   /** The timestamp of the latest batch that was read. */
   #readTime = 0
   /** For each feed of which records were delivered, the index after the latest batch that was read. */
-  #feedEnds: Map<FeedId, number> | undefined
+  #feedEnds: Map<FeedId, { end: number; time: number }> | undefined
   /** The end of the log at the first read. Gaps before it are no news, and would fail every new subscription. */
   #firstEnd: number | undefined
   #hasMarkedEnd = false
@@ -228,7 +228,12 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
     this.#hasDelivered ||= first < to
     if (first < to) {
       this.#feedEnds ??= new Map()
-      setBounded(this.#feedEnds, head.feed, firstIndex + count, limits.feedsPerTopicMax)
+      setBounded(
+        this.#feedEnds,
+        head.feed,
+        { end: firstIndex + count, time: head.fields.time },
+        limits.feedsPerTopicMax,
+      )
     }
     if (first < to) this.#unacked?.onDelivered(head.feed, [firstIndex + first, firstIndex + to], messages.length)
     if (this.#hasCopies && this.#unacked === undefined)
@@ -242,10 +247,10 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
   }
 
   /** Throws `RecordsMissed`, unless compaction or a deletion has removed the records. */
-  #onOvertaken(source: ReadSource): void {
+  #onOvertaken(source: ReadSource, readTime = this.#readTime): void {
     const { log, copies } = source
     this.#onMissed(source)
-    if (this.#hasCopies || isOwn(log.topic) || this.#readTime <= (copies?.deletedAt() ?? 0)) return
+    if (this.#hasCopies || isOwn(log.topic) || readTime <= (copies?.deletedAt() ?? 0)) return
     const message = `records of ${log.topic} were removed before this subscription had read them: subscribe again to go on, and read faster or raise the retention`
     const error = new GrapevineError('RecordsMissed', message, { topic: log.topic })
     this.fail(error)
@@ -254,12 +259,13 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
 
   /** A replica skips the batches that its friends have removed before it could fetch them. */
   #checkGap(source: ReadSource, { feed, fields }: SignedHead): void {
-    const end = this.#feedEnds?.get(feed)
+    const { end, time } = this.#feedEnds?.get(feed) ?? {}
     this.#firstEnd ??= source.log.endOffset
     if (end !== undefined) {
-      this.#feedEnds?.set(feed, Math.max(end, fields.firstIndex + fields.count))
+      this.#feedEnds?.set(feed, { end: Math.max(end, fields.firstIndex + fields.count), time: fields.time })
       const isNewGap = end < fields.firstIndex && this.#offset > this.#firstEnd
-      if (isNewGap && source.log.isWhole && source.mayHaveGaps?.() === false) this.#onOvertaken(source)
+      // A deletion may have made this gap, even if we have read later records of other feeds.
+      if (isNewGap && source.log.isWhole && source.mayHaveGaps?.() === false) this.#onOvertaken(source, time)
     }
     this.#readTime = fields.time
   }

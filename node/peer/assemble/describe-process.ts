@@ -6,7 +6,7 @@ import type { Assembly, MessagingModules, NetworkModules } from './assembly.ts'
 
 export async function describeProcess(
   { ports, events }: Assembly,
-  { store, logs, gate, groups }: NetworkModules & MessagingModules,
+  { store, logs, gate }: NetworkModules & MessagingModules,
   pressure: Pressure,
 ): ReturnType<InventoryParts['describePeer']> {
   const { space } = store

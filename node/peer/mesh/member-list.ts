@@ -46,15 +46,16 @@ export class MemberList {
     const { me, members, claims, logs } = this.#options
     const ids = this.#ids().filter((id) => members.disks.counts(id) && members.departureOf(id) !== 'removed')
     const running = ids.filter((id) => members.cardOf(id) !== undefined)
-    const ofLogs = (await logs(isLocal)).flatMap(({ name, replicas, state }) =>
+    const ofLogs = (await logs(isLocal)).flatMap(({ queue, name: log, replicas, state }) =>
       state.map(({ partition, voters }): Shortfall => {
+        const subject = queue === undefined ? { name: log, partition } : { name: log, partition, queue }
         const has = voters.filter(({ peer, isThere }) => isThere && !members.isLeftBehind(peer)).length
         const possible = Math.min(replicas, ids.length)
         // In a cluster of two peers, one peer is the voter, and the other stores a replica without voting.
         if (possible === 2 && voters.length === 1)
-          return { kind: 'log', name, partition, has: has * running.length, wanted: 2 }
+          return { kind: 'log', ...subject, has: has * running.length, wanted: 2 }
         const wanted = Math.max(voters.length, possible - ((possible + 1) % 2))
-        return { kind: 'log', name, partition, has, wanted }
+        return { kind: 'log', ...subject, has, wanted }
       }),
     )
     // Removed arbiters are not missing, because the next claim replaces them.

@@ -16,9 +16,9 @@ async function channelsOfTwoPeers(use) {
 }
 
 test('a new queue keeps its length limit without waiting for a sweep', async ({ use }) => {
-  const { queueDutiesMs, groupSweepMs } = limits
-  use(() => Object.assign(limits, { queueDutiesMs, groupSweepMs }))
-  Object.assign(limits, { queueDutiesMs: 600_000, groupSweepMs: 600_000 })
+  const { queueDutiesMs } = limits
+  use(() => Object.assign(limits, { queueDutiesMs }))
+  Object.assign(limits, { queueDutiesMs: 600_000 })
   const channel = await channelTo(use, await endpointOf(use))
   await channel.assertQueue('short', { maxLength: 5 })
   for (let n = 0; n < 10; n++) channel.sendToQueue('short', Buffer.from(`${n}`))

@@ -86,15 +86,14 @@ test(
       await log((orders) => orders.create())
       await world.sleep(5_000)
       const { state } = await log((orders) => orders.status())
-      const dead = hosts.slice(3).map(({ peer }) => peer.id)
+      const isFirst = ({ peer }) => peer === hosts[0].peer.id
+      const offline = state.findIndex(({ voters }) => voters.some(isFirst))
+      const dead = state[offline].voters.filter((voter) => !isFirst(voter)).map(({ peer }) => peer)
       const losses = state.map(({ voters }) => voters.filter(({ peer }) => dead.includes(peer)).length)
-      for (const host of hosts.slice(3)) host.crash('killed')
+      for (const host of hosts.filter(({ peer }) => dead.includes(peer.id))) host.crash('killed')
       await world.sleep(20_000)
       const broker = { host: hosts[0], isUp: () => true, accept: (stream) => listener.accept(stream) }
       const connection = new Connection(broker, random)
-      const offline = state.findIndex(
-        ({ voters }, at) => losses[at] === 2 && voters.some(({ peer }) => peer === hosts[0].peer.id),
-      )
       const { topics } = await connection.call(['metadata', 9], { topics: null }, 30_000)
       const { leaderId, errorCode } = topics[0].partitions[offline]
       assert.equal([leaderId, errorCode], [-1, codes.LEADER_NOT_AVAILABLE])

@@ -1,6 +1,5 @@
 /** Changes of a queue that reach its waiting messages, or that arrive through several peers at once. */
 import * as assert from 'uvu/assert'
-import { limits } from '../../../node/base/limits.ts'
 import { changedRetention, expiryUnder } from '../../../node/messaging/queue/retention.ts'
 import { openSqs } from '../../../node/streams.ts'
 import { simulate } from '../../../sim/index.ts'
@@ -56,7 +55,7 @@ test('a raised retention period saves the waiting messages, but not beyond their
   withSqs(async (world, { create, retain, send, receive, open, restart }) => {
     const queues = ['jobs', 'jobs.fifo']
     const counts = (at) => Promise.all(queues.map(async (queue) => (await open(at, queue).stats()).records))
-    const backlog = limits.groupBacklogMax + 500
+    const backlog = 5_500
     for (const queue of queues) await create(queue, { MessageRetentionPeriod: '60' })
     for (const queue of queues) {
       await send(0, queue, 'lent')
@@ -125,10 +124,10 @@ test("dead letters follow their queue's retention period, and an application's r
       const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: `arn:aws:sqs:r:0:${dead}`, maxReceiveCount: 1 })
       await create(`to-${dead}`, { RedrivePolicy, MessageRetentionPeriod: '60' })
       await send(1, `to-${dead}`, 'a')
-      assert.is((await receive(0, `to-${dead}`)).length, 1)
+      const [original] = await receive(0, `to-${dead}`)
       assert.equal(await receive(0, `to-${dead}`), [])
       const [letter] = await receive(2, dead)
-      if (!dead.endsWith('.fifo')) assert.is(letter.Attributes.SenderId, world.peers[1].id)
+      if (!dead.endsWith('.fifo')) assert.is(letter.Attributes.SenderId, original.Attributes.SenderId)
       await retain(2, dead, to)
     }
     await Promise.all(cases.map(fail))

@@ -23,7 +23,7 @@ test('a peer tells Prometheus what it does, as that likes to be told', async ({ 
   // Nobody takes part in what it is only asked about.
   await ben.queue('mail').send(1)
   await ben.metrics()
-  assert.equal((await ben.topics()).find(({ name }) => name === 'mail')?.because.includes('subscribed'), false)
+  assert.not.ok((await ben.topics()).some(({ name }) => name === 'mail'))
 
   const gateway = use(await startGateway({ peer: ann }))
   const remote = use(await connectPeer({ api: gateway.address, token: gateway.token }))
