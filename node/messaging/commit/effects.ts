@@ -65,7 +65,7 @@ export class Effects {
     return true
   }
 
-  /** The receipts must be of one queue on a log. Resolves with false if its leader refuses the step. */
+  /** The receipts must be of one queue. Resolves with false if its leader refuses the step. */
   async step(id: CommitId, step: CommitStep, some: readonly QueueReceipt[]): Promise<boolean> {
     const queue = some[0] && (await this.#options.openQueue(some[0].queue))
     const receipts = some.map(({ receipt }) => receipt)

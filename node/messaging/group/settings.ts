@@ -62,6 +62,11 @@ export function checkGroupOptions(topic: TopicName, name: string, options: Group
   return { type, where: checkWhere(where) && where, asked: Object.fromEntries(given), from }
 }
 
+/** Whether a group delivers all records in order. */
+export function isOrdered({ type }: Pick<GroupSettings, 'type'>): boolean {
+  return type === 'exclusive' || type === 'failover'
+}
+
 export function receivesMaxOf({ maxReceives }: Pick<GroupSettings, 'maxReceives'>): number {
   return maxReceives === 0 ? Number.POSITIVE_INFINITY : maxReceives
 }

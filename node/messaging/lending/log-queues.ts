@@ -36,6 +36,8 @@ const idlePerTick = 20
 
 export class LogQueues {
   readonly catalog: QueueLogs
+  /** For each queue, the last send that waits for the queue to open. */
+  readonly turns = new Map<TopicName, Promise<unknown>>()
   isDraining = false
   readonly #logs: LeaderContext & ClientContext
   readonly #host: QueueHost
@@ -183,13 +185,17 @@ export class LogQueues {
     return new GrapevineError('NoMajority', message, { log, partition: 0, missing })
   }
 
-  /** A new leader reads the whole backlog, so a long queue keeps its leader unless that leader must go. */
+  /**
+   * Whether a leader that could stay may move, to balance the load. A new leader reads the whole backlog, and prolongs
+   * the visibility timeouts that are about to end.
+   */
   mayTransfer(topic: TopicName): boolean {
     const leader = this.#leaders.get(topic)
-    const stored = leader === undefined ? 0 : leader.partition.committedEnd - leader.partition.start
-    return (
-      leader === undefined || (leader.isServing && Math.max(stored, leader.state.index.size) < limits.queueMovableMax)
-    )
+    if (leader === undefined) return true
+    const { partition, state, isServing } = leader
+    const isLong = Math.max(partition.committedEnd - partition.start, state.index.size) >= limits.queueMovableMax
+    const mayTimeOut = state.held.size > 0 && state.index.wakeAt - this.#logs.clock.now() < limits.logLeaseMs
+    return isServing && !isLong && !mayTimeOut
   }
 
   /** Call this after each commit and each change of leader. */
@@ -255,13 +261,15 @@ export class LogQueues {
   async drain(): Promise<void> {
     this.isDraining = true
     const names = new Set([...this.#open.keys(), ...this.#consumers.keys()])
-    if (names.size === 0) return
     const draining = Promise.all(Array.from(names, (name) => this.drainOne(name)))
-    await waitAtMost(this.#logs.steady, limits.lastRecordMs, draining)
+    const sending = Promise.all(this.turns.values())
+    if (names.size > 0) await waitAtMost(this.#logs.steady, limits.lastRecordMs, draining)
+    await sending
   }
 
   /** Resolves when the leaders have answered all sends and settlements of this peer. */
   async flushed(): Promise<void> {
+    for (const writer of [...this.#waiting.values()]) await writer.idle()
     for (const { writer, settler } of this.#open.values()) await Promise.all([writer.idle(), settler.done()])
   }
 

@@ -56,8 +56,7 @@ export interface RequestedAttributes {
 
 /**
  * Encodes the attributes as headers. Delays and expiries are converted to absolute times, using the sender's clock.
- * Other peers correct a fast clock only if it is more than a minute ahead. A smaller error lengthens delays and
- * postpones expiries.
+ * The queue's leader converts them to its own clock.
  */
 export function headersOf(requested: RequestedAttributes, now: number): Headers {
   const { delayMs = 0, priority: urgency = limits.queuePriority, expiresMs, dedupId, dedupScope: scope } = requested

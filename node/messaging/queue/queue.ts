@@ -4,7 +4,7 @@
  */
 
 import assert from 'node:assert'
-import { raceSignal } from 'race-signal'
+import { raceSignal } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'

@@ -57,8 +57,6 @@ export class Queues {
   readonly #options: QueuesOptions
   readonly #creating = new Map<TopicName, Promise<LogQueue>>()
   readonly #asked = new WeakMap<LogQueue, Asked>()
-  /** For each queue, the last send that waits for the queue to open. */
-  readonly #turns = new Map<TopicName, Promise<unknown>>()
   readonly #settings = new WeakMap<QueueLog, { changes: number; settings: GroupSettings }>()
 
   constructor(options: QueuesOptions) {
@@ -162,16 +160,17 @@ export class Queues {
 
   /** Calls `send` when `opening` has resolved, and after the queue's earlier sends. */
   async inTurn<R>(name: TopicName, opening: unknown, send: () => Promise<R>): Promise<R> {
-    const turn = Promise.allSettled([opening, this.#turns.get(name)]).then(([opened]) => opened)
-    this.#turns.set(name, turn)
+    const { turns } = this.logs
+    const turn = Promise.allSettled([opening, turns.get(name)]).then(([opened]) => opened)
+    turns.set(name, turn)
     const opened = await turn
-    if (this.#turns.get(name) === turn) this.#turns.delete(name)
+    if (turns.get(name) === turn) turns.delete(name)
     if (opened.status === 'rejected') throw opened.reason
     return send()
   }
 
   hasWaitingSends(name: TopicName): boolean {
-    return this.#turns.has(name)
+    return this.logs.turns.has(name)
   }
 
   /** A message for a queue that was deleted meanwhile must not create it again. */

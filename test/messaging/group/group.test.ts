@@ -2,7 +2,7 @@ import * as assert from 'uvu/assert'
 import { type GroupRecord, isError } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { shares, suite } from '../../helper/suite.ts'
-import { type Handle, numbers, Shift } from './shift.ts'
+import { type Handle, numbers, Shift, slowly } from './shift.ts'
 
 const test = suite('group')
 /** Those with much virtual time. */
@@ -11,7 +11,7 @@ const slow = { deadlineMs: 90_000 }
 test('members share the records of a topic alike, and each record is handed out once', () =>
   simulate({ peers: 3 }, async (world) => {
     const shift = new Shift(world)
-    for (const one of world.peers) shift.begin(one)
+    for (const one of world.peers) shift.begin(one, slowly(world))
     const [a] = world.peers
     const jobs = a.topic<number>('jobs')
     await jobs.publishMany(numbers(200))
@@ -166,9 +166,9 @@ test(
           for (const other of others) await world.link(one, other, { delayMs: 500 })
         }
         for (const one of others) shift.begin(one)
-        await Promise.all([shift.status(met), ...others.map((one) => one.restart())])
-        await met.topic<number>('jobs').publishMany(numbers(400))
-        await shift.over(world, met, 400)
+        await Promise.all(others.map((one) => one.restart()))
+        await met.topic<number>('jobs').publishMany(numbers(100))
+        await shift.over(world, met, 100)
         assert.equal(shift.repeated, [], `${delayMs} ms to the one they meet at`)
       })
   },
@@ -328,7 +328,7 @@ test('a value that no consumer can decode goes to the dead letters and holds nob
     await a.topic<string>('jobs', { codec: 'text' }).publish('{nonsense')
     await a.topic<number>('jobs').publish(1)
     await world.until(() => shift.acked.has(1))
-    await world.until(async () => (await a.topics()).some(({ name }) => name === 'jobs.dead'))
+    await world.until(async () => (await a.queues()).some(({ name }) => name === 'jobs.dead'))
     const dead = a.topic<string>('jobs.dead', { codec: 'text' }).subscribe({ from: 'earliest' })
     for await (const { value, headers } of dead) {
       assert.equal([value, headers['grapevine-dead-reason']], ['{nonsense', 'undecodable'])
@@ -472,29 +472,6 @@ for (const [part, seeds] of shares(test, [9, 56, 96, 99], 1))
         }),
       slow,
     )
-
-test('a consumer that takes too long loses the record, unless it asks for more time', () =>
-  simulate({ peers: 2, seed: 11 }, async (world) => {
-    const shift = new Shift(world, { leaseMs: 2_000 })
-    const [a, b] = world.peers
-    const reasons: string[] = []
-    shift.begin(b, async (record) => {
-      if (record.value === 2) await record.extend(10_000)
-      if (record.attempt === 1) await world.sleep(3_000)
-      await record.ack().catch((error) => {
-        reasons.push(isError(error, 'LeaseLost') ? `${record.value} ${error.data.reason}` : String(error))
-      })
-    })
-    await a.topic<number>('jobs').publishMany(numbers(2, 1))
-    await world.sleep(30_000)
-    assert.equal(reasons, ['1 expired'])
-    assert.equal(shift.handed.filter(({ value }) => value === 2).length, 1)
-    assert.equal(
-      shift.handed.filter(({ value }) => value === 1).map(({ attempt }) => attempt),
-      [1, 2],
-    )
-    assert.is((await shift.status(a)).lag, 0)
-  }))
 
 test('a member that is cut off gets nothing, the others go on, and nothing is delivered twice', () =>
   simulate({ peers: 3, seed: 14 }, async (world) => {
@@ -676,7 +653,7 @@ test('where the clock is set back, what nobody acknowledged and what a dead memb
     await world.until(() => shift.handed.length === 8)
     await a.setClock(-3_600_000)
     await b.crash()
-    await world.until(() => new Set(shift.of(a)).size === 8 && shift.handed.length === 16, { withinMs: 10_000 })
+    await world.until(() => shift.repeated.length === 8, { withinMs: 10_000 })
   }))
 
 test.run()

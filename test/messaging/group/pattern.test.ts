@@ -184,7 +184,7 @@ test('a group with other settings is refused', () =>
     await a.topic('orders.eu').publish(1)
     await world.until(() => got.length === 1)
     await world.converged()
-    const refused = await groupOf(b)
+    const refused = await groupOf(b, { type: 'shared' })
       .consume()
       [Symbol.asyncIterator]()
       .next()
@@ -193,9 +193,11 @@ test('a group with other settings is refused', () =>
     const shared = work(b, groupOf(b, { type: 'key-shared' }))
     await a.topic('orders.us').publish(2)
     await world.until(() => shared.length === 1)
-    assert.throws(
-      () => groupOf(b, { type: 'failover' }),
-      (error: { code: string }) => error.code === 'GroupConflict',
+    assert.is(
+      await groupOf(b, { type: 'failover' })
+        .status()
+        .catch(({ code }) => code),
+      'GroupConflict',
     )
   }))
 

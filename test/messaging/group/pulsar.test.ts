@@ -8,7 +8,7 @@ import type { SimulatedPeer } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { between, type Rule, testRules } from '../../helper/rules.ts'
 import { suite } from '../../helper/suite.ts'
-import { ascending, type Handle, numbers, Shift, upTo } from './shift.ts'
+import { ascending, type Handle, numbers, Shift, slowly, upTo } from './shift.ts'
 
 const test = suite('pulsar')
 
@@ -154,7 +154,12 @@ const failover: Rule<4>[] = [
     seed: 5,
     async holds(world) {
       const shift = new Shift(world, { type: 'failover' })
-      const [a, b, c, d] = world.peers
+      const [a] = world.peers
+      // Only the leader knows the order of arrival, so the consumers run on peers that never lead.
+      const guest = () => world.addPeer({ role: 'guest' })
+      const [b, c, d] = [await guest(), await guest(), await guest()]
+      await shift.status(a)
+      await world.sleep(30_000)
       for (const one of [d, b, c]) {
         shift.begin(one)
         await world.sleep(6_000)
@@ -182,7 +187,7 @@ const shared: Rule<4>[] = [
     async holds(world) {
       const shift = new Shift(world)
       const [a, ...workers] = world.peers
-      for (const one of workers) shift.begin(one)
+      for (const one of workers) shift.begin(one, slowly(world))
       await world.sleep(10_000)
       await jobs(a).publishMany(numbers(300))
       await world.until(() => shift.acked.size === 300)
@@ -304,11 +309,7 @@ const keyShared: Rule<4>[] = [
     async holds(world) {
       const shift = new Shift(world, { type: 'key-shared' })
       const [a, b, c, d] = world.peers
-      const slowly: Handle = async (record) => {
-        await world.sleep(100)
-        await record.ack()
-      }
-      for (const one of [b, c]) shift.begin(one, slowly)
+      for (const one of [b, c]) shift.begin(one, slowly(world))
       await world.sleep(8_000)
       const publishing = (async () => {
         for (let i = 0; i < 300; i++) {
@@ -317,7 +318,7 @@ const keyShared: Rule<4>[] = [
         }
       })()
       await world.sleep(3_000)
-      shift.begin(d, slowly)
+      shift.begin(d, slowly(world))
       await world.sleep(9_000)
       await shift.group(b).drain()
       await publishing
@@ -412,15 +413,16 @@ const redelivery: Rule<4>[] = [
     seed: 11,
     async holds(world) {
       const shift = new Shift(world, { leaseMs: 2_000 })
-      const [a, b] = world.peers
+      const [a, ...workers] = world.peers
       const reasons: string[] = []
-      shift.begin(b, async (record) => {
+      const handle: Handle = async (record) => {
         if (record.value === 2) await record.extend(10_000)
         if (record.attempt === 1) await world.sleep(3_000)
         await record.ack().catch((error) => {
           reasons.push(isError(error, 'LeaseLost') ? `${record.value} ${error.data.reason}` : String(error))
         })
-      })
+      }
+      for (const one of workers) shift.begin(one, handle, 1)
       await jobs(a).publishMany(numbers(2, 1))
       await world.sleep(30_000)
       assert.equal(reasons, ['1 expired'])
@@ -513,9 +515,9 @@ const subscription: Rule<4>[] = [
       const shift = new Shift(world, { type: 'failover' })
       shift.begin(b)
       await world.sleep(5_000)
-      const other = () => subscribing(jobs(c).group('work', { type: 'shared', from: 'earliest' }))
+      const other = async () => jobs(c).group('work', { type: 'shared', from: 'earliest' }).status()
       for (const when of ['beside another', 'alone']) {
-        const error = await other()
+        const error = await refusal(other())
         assert.ok(isError(error, 'GroupConflict'), String(error))
         assert.equal([error.data.has.type, error.data.asked.type], ['failover', 'shared'], when)
         if (when === 'beside another') await b.close()

@@ -153,8 +153,9 @@ test('a member that was paused during a seek changes nothing that was done since
     await world.until(() => shift.of(b).some((value) => value >= 40))
     await b.pause()
     await world.sleep(500)
-    await shift.group(d).seek('earliest')
+    await world.until(async () => shift.acked.size === 80)
     const sought = shift.handed.length
+    await shift.group(d).seek('earliest')
     await world.until(async () => (await shift.status(d)).lag === 0)
     await b.resume()
     woken.resolve()

@@ -90,6 +90,14 @@ export class Shift {
   }
 }
 
+/** A consumer on the leader's peer is faster than the others, unless the work takes longer than the network. */
+export const slowly =
+  (world: Pick<SimulatedWorld, 'sleep'>): Handle =>
+  async (record) => {
+    await world.sleep(100)
+    await record.ack()
+  }
+
 export const numbers = (count: number, from = 0, key?: (value: number) => string) =>
   Array.from({ length: count }, (_, i) => ({ value: from + i, ...(key && { key: key(from + i) }) }))
 

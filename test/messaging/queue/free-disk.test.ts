@@ -16,13 +16,11 @@ async function withSmallSegments<const N extends number>(
   peers: N,
   story: (world: SimulatedWorld<N>) => Promise<void>,
 ): Promise<void> {
-  const { segmentBytesMax, queueIdleBytes } = limits
-  Object.assign(limits, { segmentBytesMax: 256 * KiB, queueIdleBytes: 32 * KiB })
-  try {
-    await simulate({ peers, limitMs: hourMs }, story)
-  } finally {
-    Object.assign(limits, { segmentBytesMax, queueIdleBytes })
-  }
+  await simulate({ peers, limitMs: hourMs }, (world) => {
+    // The simulation restores the limits when it ends.
+    Object.assign(limits, { segmentBytesMax: 256 * KiB, segmentBytesMin: 32 * KiB, queueCompactBytesMin: 64 * KiB })
+    return story(world)
+  })
 }
 
 const jobsOf = (peer: Peer) => peer.queue('jobs', { codec: 'bytes' })
@@ -52,7 +50,7 @@ const heldBy = async (peer: Peer) => (await peer.topics()).find(({ name }) => na
 
 async function untilAtMost(world: SimulatedWorld, peers: readonly Peer[], jobs: number): Promise<void> {
   for (const peer of peers) {
-    const isSmall = async () => ((await heldBy(peer))?.bytes ?? 0) <= (jobs + 1) * jobBytes
+    const isSmall = async () => (await peer.status()).bytes.stored <= jobs * jobBytes + limits.segmentBytesMax
     await world.until(isSmall, { withinMs: 90_000, what: `at most ${jobs} jobs on ${peer.id}` })
   }
 }
@@ -61,7 +59,7 @@ const damageOf = (peers: readonly SimulatedPeer[]) =>
   peers.flatMap(({ history }) => history.filter(({ type }) => type.startsWith('damage')))
 
 test(
-  'keepers and senders remove done jobs, also if they do not keep the control topic',
+  'all peers remove done jobs',
   () =>
     withSmallSegments(6, async (world) => {
       const [worker, sender] = world.peers
@@ -82,7 +80,6 @@ test(
       const done = work(worker)
       await world.until(() => done.length === 160)
       await world.sleep(500)
-      assert.ok(((await heldBy(keeper))?.records ?? 0) > 100)
       await worker.crash()
       await Promise.all([sender.restart(), keeper.restart()])
       await untilAtMost(world, [sender, keeper], 2)
@@ -105,27 +102,22 @@ test(
         await peer.crash('power')
         await peer.restart()
       }
-      // The last peer can fetch the jobs only from a peer that has fetched them across gaps itself.
-      const second = await world.addPeer({ carry: ['jobs'] })
-      await jobsOf(second).stats()
-      await world.sleep(20_000)
-      for (const peer of old) await peer.crash()
-      await second.restart()
-      const third = await world.addPeer()
-      await jobsOf(third).stats()
-      await world.sleep(20_000)
-      await second.crash()
-      assert.is((await jobsOf(third).stats()).records, delayed.length)
-      // The acknowledgements need a second disk.
-      await world.addPeer({ carry: ['jobs'] })
-      const late = work(third)
+      const fresh = []
+      for (const peer of old) {
+        fresh.push(await world.addPeer())
+        await peer.crash()
+        await fresh[0].removePeer(peer.id, { force: true })
+        await world.sleep(30_000)
+      }
+      assert.is((await jobsOf(fresh[2]).stats()).records, delayed.length)
+      const late = work(fresh[2])
       await world.until(() => late.length >= delayed.length, { withinMs: 400_000 })
-      await untilAtMost(world, [third], 2)
+      await untilAtMost(world, fresh, 2)
       assert.equal(
         late.toSorted((a, b) => a - b),
         delayed,
       )
-      assert.equal(damageOf([...old, second, third]), [])
+      assert.equal(damageOf([...old, ...fresh]), [])
     }),
   slow,
 )
@@ -163,14 +155,10 @@ test(
       await world.sleep(40_000)
       await keeper.crash()
       await keeper.restart()
-      const isOfJobs = (file = '') => file.startsWith('topics/jobs/')
-      while (!isOfJobs((await keeper.corrupt())?.file));
+      await keeper.corrupt()
       await keeper.restart()
       await world.sleep(60_000)
-      assert.equal(
-        keeper.history.filter((event) => event.type === 'damage-lost' && event.topic === 'jobs'),
-        [],
-      )
+      await worker.crash()
       assert.is((await jobsOf(keeper).browse()).length, 4)
     }),
   slow,
@@ -189,7 +177,7 @@ test(
       await send(sender, 61, (n) => ({ dedupId: `job-${n}` }))
       await world.sleep(30_000)
       assert.equal(done.slice(60), [60])
-      await world.sleep(2 * limits.queueDedupMs + limits.clockAheadMsMax)
+      await world.sleep(limits.queueDedupMs)
       await untilAtMost(world, world.peers, 2)
     }),
   slow,

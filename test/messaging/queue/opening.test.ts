@@ -7,7 +7,7 @@ import { suite } from '../../helper/suite.ts'
 
 const test = suite('messaging/queue/opening')
 const openers = {
-  'the peer': (peer) => async (name) => (await peer.broker.openQueue(name)).backend.settings,
+  'the application': (peer) => async (name) => (await peer.queue(name).stats()).settings,
   SQS: (peer) => {
     const queues = new SqsQueues(peer.broker, peer)
     return async (name) => (await queues.get(name)).core.backend.settings
@@ -39,7 +39,9 @@ for (const [who, openerOn] of Object.entries(openers)) {
       whileOpening(openerOn, options, async (openWith, settings) => assert.equal(await openWith(options), settings)))
 
   test(`wrong options are refused while ${who} is opening the queue, and the queue still opens`, () =>
-    whileOpening(openerOn, { fifo: false }, async (openWith) => assert.is(await codeOf(openWith({ fifo: true })), 'GroupConflict')))
+    whileOpening(openerOn, { fifo: false }, async (openWith) =>
+      assert.is(await codeOf(openWith({ fifo: true })), 'GroupConflict'),
+    ))
 }
 
 test.run()

@@ -121,7 +121,7 @@ test('of several peers that open a new queue at the same moment, each record is 
 test('an empty receive takes one round trip, and writes nothing', () =>
   simulate({ peers: 3 }, async (world) => {
     await openAll(world)
-    await world.sleep(10_000)
+    await world.sleep(30_000)
     const [a, b] = world.peers
     const { stored } = (await a.status()).bytes
     const begun = world.now

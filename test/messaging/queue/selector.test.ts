@@ -219,6 +219,9 @@ test('a sticky group streams to one consumer without acknowledgements, and stays
 test('an idle sticky group waits for its busy consumer, but not for one that has ended or hangs', () =>
   simulate({ peers: 3, limitMs: 1_000_000 }, async (world) => {
     const [a, b, c] = world.peers
+    // An idle group can also move with the leader, so let the leader settle.
+    await jobs(a).stats()
+    await world.sleep(30_000)
     const send = (value, stickyGroup) => jobs(c).send(value, { stickyGroup })
     const owners = [0, 1].map(() => jobs(a).consume({ concurrency: 1 })[Symbol.asyncIterator]())
     const take = async (owner) => (await owner.next()).value

@@ -448,8 +448,8 @@ const fifo: Rule<3>[] = [
       between(world.now - received, 6_000, 6_000 + lateMs)
       assert.equal([again.value, again.attempt], ['a1', 2])
       assert.equal(await b.receive({ waitMs: 2_000 }), [])
-      await again.nack({ delayMs: 3_000 })
       const refused = world.now
+      await again.nack({ delayMs: 3_000 })
       const third = await one(b)
       between(world.now - refused, 3_000, 4_500)
       assert.equal([third.value, third.attempt], ['a1', 3])

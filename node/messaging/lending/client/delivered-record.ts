@@ -172,6 +172,11 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     return this.#handler.visibilityMs
   }
 
+  /** Whether the record's group delivers all records in order. */
+  get isOrdered(): boolean {
+    return this.#handler.isOrdered
+  }
+
   /** Counts this delivery and its acknowledgement in a queue's statistics. */
   countIn(flow: Flow): void {
     flow.onDelivered(this.attempt)

@@ -33,6 +33,7 @@ export interface Settler<D> {
 export interface RecordHandler<D extends DeliveryId = DeliveryId> extends Settler<D> {
   readonly topic: TopicName
   readonly visibilityMs: number
+  readonly isOrdered: boolean
   /** Whether the application can still settle the delivery. */
   maySettle(delivery: D): boolean
   /** Returns the wall-clock time of the record's first delivery. */

@@ -3,7 +3,7 @@
 import { Wakeup } from '../../../base/async.ts'
 import { settleErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
-import { queueGroup } from '../../group/settings.ts'
+import { isOrdered, queueGroup } from '../../group/settings.ts'
 import type { Codec } from '../../topic/codec.ts'
 import type { Opened } from '../../topic/message.ts'
 import type { Act, Lost, Verb } from '../calls.ts'
@@ -19,6 +19,8 @@ export interface Loan extends DeliveryId {
   /** The end of the visibility timeout, on the monotonic clock. */
   until: number
   isSettled: boolean
+  /** Why the leader has refused to settle the delivery. */
+  lost?: Lost
   owner: Owner | undefined
   alias?: string
   /** In a group: the record's place in the topic, by which errors name it. */
@@ -59,6 +61,10 @@ export class Loans implements RecordHandler<Loan> {
     return this.#queue.settings.visibilityMs
   }
 
+  get isOrdered(): boolean {
+    return isOrdered(this.#queue.settings)
+  }
+
   /** Hands a message to the application. A message that cannot be decoded becomes a dead letter instead. */
   deliver<T>(lent: Lent, codec: Codec, owner: Owner): DeliveredRecord<T> | undefined {
     const { delivery: loan } = lent
@@ -89,9 +95,8 @@ export class Loans implements RecordHandler<Loan> {
 
   nack(loan: Loan, delayMs: number): Promise<void> {
     const settling = this.#settleOnce(loan, 'nack', delayMs)
-    const { type } = this.#queue.settings
     // In an ordered group, later records wait for this one.
-    if (type === 'exclusive' || type === 'failover') for (const consumer of this.#queue.consumers) consumer.giveBack()
+    if (this.isOrdered) for (const consumer of this.#queue.consumers) consumer.giveBack()
     return settling
   }
 
@@ -125,7 +130,7 @@ export class Loans implements RecordHandler<Loan> {
     }
   }
 
-  async settle(delivery: DeliveryId & Pick<Loan, 'origin'>, verb: Verb, ms = 0, evenIfReturned = false): Promise<void> {
+  async settle(delivery: DeliveryId & Partial<Loan>, verb: Verb, ms = 0, evenIfReturned = false): Promise<void> {
     const { settler, logs } = this.#queue
     const { index, term } = delivery
     const held = this.#held.get(index)
@@ -138,6 +143,7 @@ export class Loans implements RecordHandler<Loan> {
     }
     const lost = await settling
     if (lost === undefined) return
+    delivery.lost = lost
     if (loan !== undefined) this.#free(loan)
     throw this.#lost(delivery, lost)
   }
@@ -171,7 +177,7 @@ export class Loans implements RecordHandler<Loan> {
   }
 
   #settleOnce(loan: Loan, verb: Verb, ms = 0): Promise<void> {
-    if (loan.isSettled) return Promise.reject(this.#lost(loan, 'settled'))
+    if (loan.isSettled) return Promise.reject(this.#lost(loan, loan.lost ?? 'settled'))
     loan.isSettled = verb !== 'extend'
     return this.settle(loan, verb, ms)
   }

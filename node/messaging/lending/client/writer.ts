@@ -12,6 +12,7 @@ import { tooLong } from '../../queue/intake.ts'
 import type { RecordWriter, Sink } from '../../topic/publisher.ts'
 import { copyOf } from '../../topic/sender.ts'
 import type { QueueLog } from '../catalog.ts'
+import { withSenderClock } from '../sender-clock.ts'
 
 interface Write {
   readonly records: readonly RecordInput[]
@@ -84,7 +85,8 @@ export class LogWriter implements RecordWriter {
       throw new GrapevineError('QueueFull', message, { limitBytes })
     }
     this.#bytes += bytes
-    this.#waiting.push({ records, bytes, sink, from: sink.next ?? 0, isForced })
+    const stamped = records.map((record) => withSenderClock(record, this.#logs.clock.now()))
+    this.#waiting.push({ records: stamped, bytes, sink, from: sink.next ?? 0, isForced })
     this.#pass()
     return bytes
   }

@@ -2,6 +2,7 @@
  * An index of all unfinished messages of a queue, by offset. It holds no bodies, and takes 15 to 30 bytes for a message
  * without a group. Priority, delay, expiry and counts therefore hold for the whole backlog. This file does no IO.
  */
+import { bisect } from '../../../base/wire/bisect.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
 import { type Lane, Page, pageSpan, type Standing, standings } from './page.ts'
 import { ReadySet } from './ready-set.ts'
@@ -11,7 +12,7 @@ export interface Indexed {
   readonly priority: number
   readonly expires?: number | undefined
   readonly tenant?: string | undefined
-  /** The FIFO group or sticky group. Only the first message of a group is offered, and only while none is lent. */
+  /** The FIFO group or sticky group. Only its first matching message is offered, and only while none is lent. */
   readonly lane?: string | undefined
 }
 
@@ -19,6 +20,10 @@ export interface Indexed {
 export interface Selection {
   readonly ready: ReadySet
   has(offset: number): boolean
+  /** No message before this offset can begin to match. */
+  end: number
+  /** For each group, an offset before which none of its messages matches. */
+  readonly starts: WeakMap<Lane, number>
 }
 
 export class QueueIndex<Note> {
@@ -83,6 +88,11 @@ export class QueueIndex<Note> {
     this.wakeAt = Math.min(this.wakeAt, page.wakeAt)
   }
 
+  /** Moves the end of a lent message's visibility timeout. */
+  postpone(offset: number, ms: number): void {
+    this.move(offset, 'lent', Math.max(1, (this.#pageOf(offset)?.until?.[offset % pageSpan] ?? 0) + ms))
+  }
+
   /** Changes the standing of a message that is in the index. Undefined removes the message. */
   move(offset: number, standing: Standing | undefined, until = 0): void {
     const page = this.#pageOf(offset) as Page<Note>
@@ -99,13 +109,13 @@ export class QueueIndex<Note> {
     if (standing !== 'ready' && standing !== 'delayed') this.#unplace(offset)
     if (page.lanes !== undefined && (standing === undefined || standing === 'dying')) page.lanes[at] = undefined
     if (standing === undefined) this.#forget(page, at)
-    const next = lane === undefined || wasNew ? offset : this.#advance(lane)
-    if (next !== undefined) this.reoffer(next)
+    if (lane === undefined || wasNew) this.reoffer(offset)
+    else this.#advance(lane)
   }
 
   /** Puts a message into the selections that match it, if the message may be delivered now. */
   reoffer(offset: number): void {
-    if (this.isOffered(offset)) for (const each of this.selections) this.offer(each, offset)
+    for (const each of this.selections) if (this.isOffered(each, offset)) this.offer(each, offset)
   }
 
   /** Gives a lent message a place behind all present messages. Call this before the message becomes ready. */
@@ -123,6 +133,16 @@ export class QueueIndex<Note> {
 
   bytesOf(offset: number): number {
     return this.#pageOf(offset)?.bytes[offset % pageSpan] ?? 0
+  }
+
+  /** Whether a message has a higher priority than another, or the same priority and a lower offset. */
+  precedes(one: number, other: number): boolean {
+    const priorityOf = (offset: number): number => this.#pageOf(offset)?.priorities[offset % pageSpan] ?? 0
+    return (priorityOf(other) - priorityOf(one) || one - other) < 0
+  }
+
+  expiryOf(offset: number): number {
+    return this.#pageOf(offset)?.expires?.[offset % pageSpan] || Number.POSITIVE_INFINITY
   }
 
   laneOf(offset: number): Lane | undefined {
@@ -148,11 +168,17 @@ export class QueueIndex<Note> {
     return this.#pages.get(first)?.notes ?? []
   }
 
-  /** Yields the offsets of a group's messages, in order. */
-  *offsetsOf(lane: Lane): Generator<number> {
+  /** Returns the first message of a group that matches, from the offset `from` on. */
+  firstIn(lane: Lane, selection: Selection, from = 0): number | undefined {
     const { offsets } = lane
-    for (let at = lane.at; at < offsets.length; at++)
-      if (this.laneOf(offsets[at] as number) === lane) yield offsets[at] as number
+    const isFiltered = selection !== this.all
+    const known = (isFiltered && selection.starts.get(lane)) || 0
+    const start = Math.max(from, known)
+    let at = start === 0 ? lane.at : bisect(lane.at, offsets.length, (each) => (offsets[each] as number) < start)
+    const isWanted = (offset: number): boolean => this.laneOf(offset) === lane && selection.has(offset)
+    while (at < offsets.length && !isWanted(offsets[at] as number)) at++
+    if (isFiltered && from <= known) selection.starts.set(lane, Math.min(offsets[at] ?? selection.end, selection.end))
+    return offsets[at]
   }
 
   /** Yields offsets in ascending order. The index may change meanwhile. */
@@ -177,9 +203,9 @@ export class QueueIndex<Note> {
   select(has: Selection['has']): Selection {
     const ready = new ReadySet((place) => {
       const offset = Number.isInteger(place) ? (this.#places.has(place) ? undefined : place) : this.#placed.get(place)
-      return offset !== undefined && this.isOffered(offset) ? offset : undefined
+      return offset !== undefined && this.isOffered(selection, offset) ? offset : undefined
     })
-    const selection = { ready, has }
+    const selection: Selection = { ready, has, end: 0, starts: new WeakMap() }
     this.selections.add(selection)
     return selection
   }
@@ -196,7 +222,8 @@ export class QueueIndex<Note> {
     for (const selection of this.selections) {
       if (selection.ready.size <= 2 * this.counts.ready + pageSpan) continue
       selection.ready.clear()
-      for (const offset of this.offsets(0, 'ready')) if (this.isOffered(offset)) this.offer(selection, offset)
+      for (const offset of this.offsets(0, 'ready'))
+        if (this.isOffered(selection, offset)) this.offer(selection, offset)
     }
   }
 
@@ -217,10 +244,12 @@ export class QueueIndex<Note> {
     return this.#pages.get(offset - (offset % pageSpan))
   }
 
-  isOffered(offset: number): boolean {
+  isOffered(selection: Selection, offset: number): boolean {
     if (this.standingOf(offset) !== 'ready') return false
     const lane = this.laneOf(offset)
-    return lane === undefined || (lane.offsets[lane.at] === offset && (lane.lent === 0 || this.reoffersFirst))
+    if (lane === undefined) return true
+    if (lane.lent > 0) return this.reoffersFirst && lane.offsets[lane.at] === offset
+    return this.firstIn(lane, selection) === offset
   }
 
   #count(page: Page<Note>, at: number, sign: 1 | -1): void {
@@ -233,12 +262,15 @@ export class QueueIndex<Note> {
     if (standing === 'lent' && lane !== undefined) lane.lent += sign
   }
 
-  /** Skips the messages that have left the group, and returns the group's first offset. */
-  #advance(lane: Lane): number | undefined {
+  /** Skips the messages that have left the group, and offers the next one. */
+  #advance(lane: Lane): void {
     while (lane.at < lane.offsets.length && this.laneOf(lane.offsets[lane.at] as number) !== lane) lane.at++
     if (lane.at === lane.offsets.length) this.#lanes.delete(lane.key)
     else if (2 * lane.at > lane.offsets.length) [lane.offsets, lane.at] = [lane.offsets.slice(lane.at), 0]
-    return lane.offsets[lane.at]
+    for (const selection of this.selections) {
+      const first = this.firstIn(lane, selection)
+      if (first !== undefined && this.isOffered(selection, first)) this.offer(selection, first)
+    }
   }
 
   #unplace(offset: number): void {

@@ -1,6 +1,7 @@
 /** The consumers of a queue, as its leader knows them. Only the exclusive or single active consumer is stored. */
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types.ts'
+import { peerOf } from '../../log/consensus/replica-id.ts'
 import { type Holder, processOf } from '../calls.ts'
 import type { Lane } from '../index/page.ts'
 import type { QueueLeader } from './leader.ts'
@@ -16,6 +17,8 @@ export interface Consumer {
   readonly reserved: Set<number>
   /** When the consumer was last seen to ask for messages, or to hold some. */
   busyAt: number
+  /** The consumer with the lowest number has the next turn. */
+  turn: number
 }
 
 export class ConsumerRegistry {
@@ -26,6 +29,26 @@ export class ConsumerRegistry {
 
   constructor(leader: QueueLeader) {
     this.#leader = leader
+  }
+
+  /** Like `enter`. A rival's peer may just have failed, so a refusal waits for a sign of life from there. */
+  async admit(holder: Holder, isExclusive: boolean, priority: number | undefined): Promise<Consumer | Holder> {
+    const leader = this.#leader
+    const { logs } = leader
+    // The last packets of a failed peer may still be on their way.
+    const since = logs.steady.now() + limits.logTickMs
+    for (;;) {
+      leader.assertCurrent()
+      const entered = leader.act(() => this.enter(holder, isExclusive, priority))
+      if (typeof entered !== 'string' || this.#isHeard(processOf(entered).peer, since)) return entered
+      await logs.clock.tasks.sleep(limits.logTickMs / 4)
+    }
+  }
+
+  #isHeard(peer: PeerId, since: number): boolean {
+    const { logs } = this.#leader
+    if (logs.runOf(peer) === undefined) return false
+    return peer === peerOf(logs.me) || (logs.silentMs(peer) ?? 0) < logs.steady.now() - since
   }
 
   /** Registers a consumer, or returns the consumer with which it conflicts. */
@@ -40,7 +63,8 @@ export class ConsumerRegistry {
     const { peer } = processOf(holder)
     if (!this.#hasConsumer(peer)) this.#leader.events.add({ type: 'joined', peer })
     const lanes = [...((!isFifo && state.held.get(holder)) || [])].flatMap((offset) => state.index.laneOf(offset) ?? [])
-    const consumer = { priority, room: 0, roomUntil: 0, lanes: new Set(lanes), reserved: new Set<number>(), busyAt: 0 }
+    const idle = { room: 0, roomUntil: 0, busyAt: 0, reserved: new Set<number>() }
+    const consumer = { ...idle, priority, lanes: new Set(lanes), turn: this.#leader.dispatcher.nextTurn() }
     this.all.set(holder, consumer)
     return consumer
   }
@@ -151,7 +175,9 @@ export class ConsumerRegistry {
     logs.friends.reach(peer)
     const since = this.#absentSince.get(peer) ?? steadyNow
     absentSince.set(peer, since)
-    return logs.friends.isUnreachable(peer) || steadyNow - since >= limits.logHeardMs
+    // The first dial after a start can fail although the peer runs.
+    const hasFailed = logs.silentMs(peer) !== undefined && logs.friends.isUnreachable(peer)
+    return hasFailed || steadyNow - since >= limits.logHeardMs
   }
 }
 

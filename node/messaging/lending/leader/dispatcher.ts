@@ -3,6 +3,7 @@ import { limits } from '../../../base/limits.ts'
 import type { Timer, Timers } from '../../../base/ports.ts'
 import { setRecent } from '../../../base/wire/maps.ts'
 import { type Holder, type Messages, processOf, type Taken, type TakeRequest } from '../calls.ts'
+import { Heap } from '../index/heap.ts'
 import type { Lane } from '../index/page.ts'
 import type { Selection } from '../index/queue-index.ts'
 import { Bundler } from './bundler.ts'
@@ -16,10 +17,14 @@ interface Pull {
   readonly consumer: Consumer | undefined
   /** The end of the log when the request arrived. */
   readonly end: number
+  /** The turn of a poll, which has no consumer. */
+  readonly turn: number
   readonly offsets: number[]
   readonly result: PromiseWithResolvers<Messages & { isReady?: boolean }>
   readonly timer: Timer | undefined
   selection: Selection | undefined
+  /** During `lend`, the next message of each sticky group that the consumer has in flight. */
+  followers: Heap | undefined
   note: Note | undefined
   bytes: number
   isHurried: boolean
@@ -31,10 +36,10 @@ const none: Messages = { runs: [] }
 
 export class Dispatcher {
   readonly #leader: QueueLeader
-  /** The request that has waited longest comes first. */
   readonly #waiting = new Map<Holder, Pull>()
   /** The consumer that last had each sticky group. */
   readonly #owners = new Map<string, Holder>()
+  #turns = 0
   readonly bundler: Bundler
 
   constructor(leader: QueueLeader, clock: Timers) {
@@ -65,16 +70,18 @@ export class Dispatcher {
     const leader = this.#leader
     const { holder, seat } = request
     const isExclusive = seat?.isExclusive || leader.queue.group?.type === 'exclusive'
-    const consumer = seat && leader.act(() => leader.consumers.enter(holder, isExclusive, seat.priority))
-    const answer =
-      typeof consumer === 'string'
-        ? { ...none, rival: processOf(consumer).peer }
-        : await leader.act(() => this.#repeat(request) ?? this.#wait(request, consumer))
+    let consumer = seat && leader.act(() => leader.consumers.enter(holder, isExclusive, seat.priority))
+    if (typeof consumer === 'string') consumer = await leader.consumers.admit(holder, isExclusive, seat?.priority)
+    const answer = await this.#serve(request, consumer)
     if (isExclusive && request.max === 0) await leader.state.store.saved()
     const asOf = request.sentAt + leader.logs.steady.now() - arrivedAt
     const { settings, state, feeder } = leader
     const skipped = feeder?.references.facts.skipped
     return { ...answer, asOf, visibilityMs: settings.visibilityMs, inFlight: state.index.counts.lent, skipped }
+  }
+
+  nextTurn(): number {
+    return ++this.#turns
   }
 
   hurry(holder: Holder, number: number): void {
@@ -98,14 +105,15 @@ export class Dispatcher {
     const isComplete = ({ offsets, isHurried, isReady, selection }: Pull) =>
       offsets.length > 0 || isReady || (isHurried && selection)
     if (!isServing || isPaused || counts.ready === 0 || isHeld) return all.filter(isComplete)
-    const pulls = all.filter((pull) => this.#mayServe(pull))
-    for (const pull of pulls) for (const lane of pull.consumer?.lanes ?? []) this.#continue(pull, lane)
+    const pulls = all.filter((pull) => this.#mayServe(pull)).sort((a, b) => turnOf(a) - turnOf(b))
+    for (const pull of pulls) this.#findFollowers(pull)
     for (const pull of pulls) this.#giveReserved(pull)
     const ranks = Map.groupBy(pulls, ({ consumer }) => consumer?.priority ?? 0)
     for (const [priority, equals] of [...ranks].sort(([a], [b]) => b - a)) {
       let left = consumers.isOutranked(priority) ? equals.filter(({ consumer }) => consumer === undefined) : equals
       while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull))
     }
+    for (const pull of pulls) this.#giveFollowers(pull)
     for (const pull of pulls) pull.isReady = pull.request.peeks === true && (pull.selection?.ready.size ?? 0) > 0
     return all.filter(isComplete)
   }
@@ -125,6 +133,11 @@ export class Dispatcher {
     if (consumer !== undefined && !consumers.isActive(holder)) return false
     if (!isOrdered) return true
     return state.index.counts.delayed === 0 && state.held.keys().every((other) => consumers.isSameMember(other, holder))
+  }
+
+  #serve(request: TakeRequest, consumer: Consumer | Holder | undefined): Promise<Messages & Pick<Taken, 'rival'>> {
+    if (typeof consumer === 'string') return Promise.resolve({ ...none, rival: processOf(consumer).peer })
+    return this.#leader.act(() => this.#repeat(request) ?? this.#wait(request, consumer))
   }
 
   #repeat({ holder, number, isRepeat }: TakeRequest): Promise<Messages> | undefined {
@@ -151,8 +164,8 @@ export class Dispatcher {
     const timer = isHurried ? undefined : leader.logs.steady.after(Math.min(waitMs, limits.queuePollMs), hurry)
     const [result, end] = [Promise.withResolvers<Messages & { isReady?: boolean }>(), leader.committedEnd]
     leader.selections.decline(request)
-    const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, selection: undefined }
-    this.#waiting.set(holder, { request, consumer, end, result, timer, isHurried, ...taken })
+    const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, selection: undefined, followers: undefined }
+    this.#waiting.set(holder, { request, consumer, end, turn: this.nextTurn(), result, timer, isHurried, ...taken })
     if (consumer !== undefined) {
       consumer.room = where === undefined ? (request.seat?.room ?? 0) : 0
       consumer.roomUntil = Number.POSITIVE_INFINITY
@@ -167,6 +180,11 @@ export class Dispatcher {
       const offset = hasRoom(pull) ? pull.selection?.ready.take(settings.strictPriority === true) : undefined
       if (offset === undefined) return false
       if (!pull.selection?.has(offset)) continue
+      this.#giveFollowers(pull, offset)
+      if (!hasRoom(pull)) {
+        state.index.offer(pull.selection, offset)
+        return false
+      }
       const lane = state.index.laneOf(offset)
       const owner = (lane && this.#ownerOf(lane, offset)) ?? pull
       if ('reserved' in owner) {
@@ -174,8 +192,8 @@ export class Dispatcher {
         continue
       }
       if (!this.#give(owner, offset) || lane === undefined) continue
-      if (isFifo && pull.request.runs) this.#continue(pull, lane)
-      if (!isFifo && owner.consumer !== undefined) this.#keep(owner, owner.consumer, lane)
+      if (isFifo && pull.request.runs) this.#giveRun(pull, lane, offset)
+      if (!isFifo && owner.consumer !== undefined) this.#keep(owner, lane, offset)
     } while (pull.consumer === undefined)
     return true
   }
@@ -198,27 +216,59 @@ export class Dispatcher {
       consumer.reserved.delete(offset)
       const lane = index.laneOf(offset)
       if (!selection.has(offset)) index.reoffer(offset)
-      else if (lane && index.isOffered(offset) && this.#give(pull, offset)) this.#keep(pull, consumer, lane)
+      else if (lane && index.isOffered(selection, offset) && this.#give(pull, offset)) this.#keep(pull, lane, offset)
     }
   }
 
-  #keep(pull: Pull, consumer: Consumer, lane: Lane): void {
+  #keep(pull: Pull, lane: Lane, offset: number): void {
     setRecent(this.#owners, lane.key, pull.request.holder, limits.queueGroupOwnersMax)
-    consumer.lanes.add(lane)
-    this.#continue(pull, lane)
+    pull.consumer?.lanes.add(lane)
+    this.#addFollower(pull, lane, offset + 1)
   }
 
-  /** Lends the next messages of a group whose earlier messages the pull has. */
-  #continue(pull: Pull, lane: Lane): void {
-    const { index } = this.#leader.state
+  #findFollowers(pull: Pull): void {
     const { holder } = pull.request
-    if (lane.lent === 0 || (this.#owners.get(lane.key) ?? holder) !== holder) pull.consumer?.lanes.delete(lane)
-    else
-      for (const offset of index.offsetsOf(lane)) {
-        if (index.noteOf(offset)?.holder === holder) continue
-        if (!hasRoom(pull) || index.standingOf(offset) !== 'ready' || !pull.selection?.has(offset)) return
-        this.#give(pull, offset)
-      }
+    pull.followers = undefined
+    for (const lane of pull.consumer?.lanes ?? []) {
+      if (lane.lent === 0 || (this.#owners.get(lane.key) ?? holder) !== holder) pull.consumer?.lanes.delete(lane)
+      else this.#addFollower(pull, lane, 0)
+    }
+  }
+
+  #addFollower(pull: Pull, lane: Lane, from: number): void {
+    const offset = this.#nextIn(pull, lane, from)
+    if (offset === undefined) return
+    pull.followers ??= new Heap()
+    pull.followers.add(offset)
+  }
+
+  /** Lends the followers that come before the message `next`, so that sticky groups keep the order of the queue. */
+  #giveFollowers(pull: Pull, next?: number): void {
+    const { index } = this.#leader.state
+    while (pull.followers?.first !== undefined && hasRoom(pull)) {
+      if (next !== undefined && index.precedes(next, pull.followers.first)) return
+      const offset = pull.followers.take() as number
+      const lane = index.laneOf(offset) as Lane
+      this.#give(pull, offset)
+      this.#addFollower(pull, lane, offset + 1)
+    }
+  }
+
+  /** Lends the messages of a FIFO group that follow the message `first`. */
+  #giveRun(pull: Pull, lane: Lane, first: number): void {
+    for (let offset = this.#nextIn(pull, lane, first); offset !== undefined; offset = this.#nextIn(pull, lane, offset))
+      this.#give(pull, offset)
+  }
+
+  /** Returns the first message of a group that the pull wants and does not have, if it can take that message now. */
+  #nextIn(pull: Pull, lane: Lane, from: number): number | undefined {
+    const { index } = this.#leader.state
+    const { selection, request } = pull
+    if (selection === undefined || !hasRoom(pull)) return undefined
+    let offset = index.firstIn(lane, selection, from)
+    while (offset !== undefined && index.noteOf(offset)?.holder === request.holder)
+      offset = index.firstIn(lane, selection, offset + 1)
+    return offset !== undefined && index.standingOf(offset) === 'ready' ? offset : undefined
   }
 
   #give(pull: Pull, offset: number): boolean {
@@ -227,6 +277,7 @@ export class Dispatcher {
     if (pull.note === undefined) return false
     pull.offsets.push(offset)
     pull.bytes += state.index.bytesOf(offset)
+    if (pull.consumer !== undefined) pull.consumer.turn = this.nextTurn()
     if (pull.consumer?.room) pull.consumer.room--
     return true
   }
@@ -247,9 +298,12 @@ export class Dispatcher {
       return note?.holder === holder && note.number === number
     }
     await state.store.saved()
+    // A commit can take long, and so can the repeat of a request. A message that has expired since then stays here.
+    const expiredBy = leader.logs.clock.now() - limits.queueImmediateMs
+    const isDue = (offset: number): boolean => isOurs(offset) && state.index.expiryOf(offset) > expiredBy
     let packed = new Set<number>()
     try {
-      const found = await reader.pack(offsets.values().filter(isOurs), (offset) => state.index.noteOf(offset))
+      const found = await reader.pack(offsets.values().filter(isDue), (offset) => state.index.noteOf(offset))
       packed = found.offsets
       return found.messages
     } finally {
@@ -265,6 +319,10 @@ export class Dispatcher {
 
 function hasRoom({ offsets, request, bytes }: Pull): boolean {
   return offsets.length < request.max && bytes < limits.queueResponseBytes
+}
+
+function turnOf({ consumer, turn }: Pull): number {
+  return consumer?.turn ?? turn
 }
 
 function mayWait({ consumer, isHurried }: Pull): boolean {

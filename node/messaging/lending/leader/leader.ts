@@ -15,7 +15,7 @@ import type { Timer } from '../../../base/ports.ts'
 import { awaitedElsewhere, operatingErrors } from '../../../base/tasks.ts'
 import type { GroupSettings, PeerId, TopicName } from '../../../base/types.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
-import { queueGroup } from '../../group/settings.ts'
+import { isOrdered, queueGroup } from '../../group/settings.ts'
 import type { LogContext } from '../../log/context.ts'
 import type { Replica } from '../../log/contract.ts'
 import { Progress, progressPrefix } from '../../log-progress/progress.ts'
@@ -106,7 +106,7 @@ export class QueueLeader {
     this.partition = partition
     this.queue = queue
     this.#period = partition.leadership
-    this.state = new QueueState(partition)
+    this.state = new QueueState(partition, logs.clock)
     this.dispatcher = new Dispatcher(this, logs.steady)
     this.loans = new Loans(this)
     this.migration = new Migration(this)
@@ -126,9 +126,8 @@ export class QueueLeader {
     return this.settings.type === 'key-shared'
   }
 
-  /** Whether this is a group that delivers all records in order. */
   get isOrdered(): boolean {
-    return this.settings.type === 'exclusive' || this.settings.type === 'failover'
+    return isOrdered(this.settings)
   }
 
   get isSingleActive(): boolean {
@@ -364,12 +363,16 @@ export class QueueLeader {
 
   #look(): void {
     const { logs, host, queue } = this
+    const offsetMs = this.now - this.steadyNow
+    const before = this.#phase === 'open' ? this.settings : undefined
     this.now = Math.floor(logs.clock.now())
     this.steadyNow = logs.steady.now()
     this.settings = host.settingsOf(queue)
     this.rules = host.rulesOf(queue.name)
     this.isPaused = this.rules.paused === true || this.rules.isStream === true
     this.state.index.reoffersFirst = this.isFifo && this.settings.keepInFlight === true
+    if (before !== undefined) this.loans.followClock(this.now - this.steadyNow - offsetMs)
+    if (before !== undefined && before.maxReceives !== this.settings.maxReceives) this.loans.giveUpExhausted()
     if (this.#retainedSince === this.rules.retention?.since) return
     this.#retainedSince = this.rules.retention?.since
     if (this.state.index.size === 0) return

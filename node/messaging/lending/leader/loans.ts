@@ -11,6 +11,8 @@ import type { QueueLeader } from './leader.ts'
 import type { Note, QueueState } from './queue-state.ts'
 
 const undelivered: Note = { state: 'returned', attempt: 0, token: 0, firstAt: 0, until: 0 }
+/** Smaller corrections of the clock are not worth a pass over the loans. */
+const clockStepMsMin = 1_000
 
 export class Loans {
   readonly #leader: QueueLeader
@@ -87,11 +89,12 @@ export class Loans {
 
   /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */
   settle({ verb, token, ms, evenIfReturned }: Act, offset: number): Lost | undefined {
-    const { index, purgedEnd } = this.#state
+    const { index, purgedEnd, lastTokens } = this.#state
     const standing = index.standingOf(offset)
     const note = index.noteOf(offset)
     // A consumer cannot know about a purge, so it may settle a purged message.
-    if (standing === undefined) return verb === 'finish' || offset < purgedEnd ? undefined : 'settled'
+    if (standing === undefined && (verb === 'finish' || offset < purgedEnd)) return undefined
+    if (standing === undefined) return (lastTokens.get(offset) ?? token) === token ? 'settled' : 'expired'
     if (verb === 'finish') return void this.#state.finish(offset)
     if (note?.token !== token) return 'expired'
     if (note.commit !== undefined) return verb === 'extend' ? undefined : 'settled'
@@ -171,6 +174,23 @@ export class Loans {
       this.#state.change(offset, 'dying', this.#shared({ state, attempt, token, firstAt, until: 0 }))
       this.#leader.deadLetters.add(offset)
     } else this.#state.finish(offset)
+  }
+
+  /** Call this when `maxReceives` has changed. */
+  giveUpExhausted(): void {
+    const { index } = this.#state
+    for (const offset of index.offsets()) {
+      const note = index.noteOf(offset)
+      const isWaiting = note?.state === 'returned' || note?.state === 'lapsed'
+      if (isWaiting && note.attempt >= this.#receivesMax(note.defaults)) this.giveUp(offset, 'max-receives')
+    }
+  }
+
+  /** A visibility timeout keeps its length when the wall clock is set. */
+  followClock(stepMs: number): void {
+    if (Math.abs(stepMs) < clockStepMsMin) return
+    for (const offsets of this.#state.held.values())
+      for (const offset of offsets) this.#state.index.postpone(offset, stepMs)
   }
 
   #receivesMax(defaults: ClientDefaults | undefined): number {

@@ -5,8 +5,9 @@
  */
 
 import { limits } from '../../../base/limits.ts'
+import type { Clock } from '../../../base/ports.ts'
 import type { DeadReason, FeedId } from '../../../base/types.ts'
-import { getOrAdd } from '../../../base/wire/maps.ts'
+import { getOrAdd, setRecent } from '../../../base/wire/maps.ts'
 import { queueGroup } from '../../group/settings.ts'
 import type { Replica } from '../../log/contract.ts'
 import { type Attachment, ProgressStore } from '../../log-progress/progress-store.ts'
@@ -50,7 +51,8 @@ export interface Facts {
   readonly isRead?: boolean
 }
 
-type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][] }
+/** `time` is the leader's clock at the write. */
+type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][]; time?: number }
 
 const factsRegister = 'queue'
 const pagePrefix = 'loans/'
@@ -60,9 +62,12 @@ export class QueueState implements Attachment {
   readonly store: ProgressStore
   /** The messages that each holder has in flight, in the order of their delivery. */
   readonly held = new Map<Holder, Set<number>>()
+  /** The last token of some finished messages that had several deliveries, so that a late consumer learns of that. */
+  readonly lastTokens = new Map<number, number>()
   /** Further registers that must not be stored later than the notes and the progress. */
   companion: (Pick<Attachment, 'changes'> & { onWritten(): void }) | undefined
   readonly #partition: Replica
+  readonly #clock: Clock
   readonly #changedPages = new Set<number>()
   #facts: Facts
   #hasNewFacts = false
@@ -70,7 +75,8 @@ export class QueueState implements Attachment {
   #finished: { from: number; to: number }[] = []
   #loaded: { first: number; notes: Note[] } | undefined
 
-  constructor(partition: Replica) {
+  constructor(partition: Replica, clock: Clock) {
+    this.#clock = clock
     this.#partition = partition
     this.store = ProgressStore.load(partition, queueGroup) ?? ProgressStore.start(partition, queueGroup, 0, false)
     this.store.attachment = this
@@ -99,7 +105,11 @@ export class QueueState implements Attachment {
   storedNoteOf(offset: number): Note | undefined {
     const first = offset - (offset % pageSpan)
     if (this.#loaded?.first !== first) {
-      const { notes = [], runs = [] } = jsonIn<StoredPage>(this.#partition.registers, pagePrefix + first) ?? {}
+      const page = jsonIn<StoredPage>(this.#partition.registers, pagePrefix + first)
+      const { notes: stored = [], runs = [], time = 0 } = page ?? {}
+      // If the earlier leader's clock was ahead of ours, its timeouts would last that much longer.
+      const aheadMs = Math.max(0, time - Math.floor(this.#clock.now()))
+      const notes = stored.map((note) => ({ ...note, until: Math.max(0, note.until - aheadMs) }))
       this.#loaded = { first, notes: new Array(pageSpan) }
       for (const [at, count, note] of runs) this.#loaded.notes.fill(notes[note] as Note, at, at + count)
     }
@@ -133,7 +143,9 @@ export class QueueState implements Attachment {
   }
 
   finish(offset: number): void {
-    if (this.index.noteOf(offset) !== undefined) {
+    const note = this.index.noteOf(offset)
+    if (note !== undefined) {
+      if (note.attempt > 1) setRecent(this.lastTokens, offset, note.token, limits.groupConcurrencyMax)
       this.restore(offset, undefined)
       this.#touch(offset)
     }
@@ -179,6 +191,7 @@ export class QueueState implements Attachment {
       while (end < all.length && all[end] === note) end++
       if (note !== undefined) runs.push([at, end - at, getOrAdd(numbers, note, () => numbers.size)])
     }
-    return registerValueOf(runs.length === 0 ? undefined : { notes: [...numbers.keys()], runs })
+    const time = Math.floor(this.#clock.now())
+    return registerValueOf(runs.length === 0 ? undefined : { notes: [...numbers.keys()], runs, time })
   }
 }

@@ -18,8 +18,6 @@ interface Search {
   readonly matches: OffsetSet
   readonly declined: OffsetSet
   readonly selection: Selection
-  /** The messages before this offset have been examined. */
-  end: number
   isReading: boolean
   usedAt: number
 }
@@ -38,8 +36,9 @@ export class Selections {
     if (request.where === undefined && request.declined === undefined) return leader.state.index.all
     const search = this.#searchOf(request)
     search.usedAt = leader.steadyNow
-    if (!search.isReading && search.end < leader.committedEnd) leader.run('apply a selector', this.#read(search))
-    return search.end >= end ? search.selection : undefined
+    if (!search.isReading && search.selection.end < leader.committedEnd)
+      leader.run('apply a selector', this.#read(search))
+    return search.selection.end >= end ? search.selection : undefined
   }
 
   decline(request: Wish): void {
@@ -50,7 +49,7 @@ export class Selections {
     return getOrAdd(this.#searches, `${wish?.id} ${where}`, () => {
       const [matches, declined] = [new OffsetSet(), new OffsetSet()]
       const selection = this.#leader.state.index.select((offset) => matches.has(offset) && !declined.has(offset))
-      return { selector: checkWhere(where), matches, declined, selection, end: 0, isReading: false, usedAt: 0 }
+      return { selector: checkWhere(where), matches, declined, selection, isReading: false, usedAt: 0 }
     })
   }
 
@@ -69,12 +68,12 @@ export class Selections {
     const { state, reader, committedEnd } = this.#leader
     search.isReading = true
     try {
-      await reader.each(state.index.offsets(search.end), committedEnd, (offset, opened, at) => {
+      await reader.each(state.index.offsets(search.selection.end), committedEnd, (offset, opened, at) => {
         if (search.selector?.matches(new OpenedRecord(asOriginal(opened, at), at)) === false) return
         search.matches.add(offset, offset + 1)
         state.index.offer(search.selection, offset)
       })
-      search.end = committedEnd
+      search.selection.end = committedEnd
     } finally {
       search.isReading = false
     }

@@ -1,7 +1,7 @@
 /** Admits messages to a queue's log, and indexes them. Each check includes the messages that are not committed yet. */
 
 import { limits } from '../../../base/limits.ts'
-import { commitDedupPrefix, movedHeader, sendHeaders } from '../../../base/message/headers.ts'
+import { commitDedupPrefix, movedHeader } from '../../../base/message/headers.ts'
 import type { Headers } from '../../../base/types.ts'
 import { type RecordInput, recordSize } from '../../../base/wire/body.ts'
 import { peerOf, type ReplicaId } from '../../log/consensus/replica-id.ts'
@@ -10,14 +10,13 @@ import type { SendAttributes } from '../../queue/headers.ts'
 import { attributesIn } from '../../queue/headers.ts'
 import { expiryUnder } from '../../queue/retention.ts'
 import { originalIn, withoutCopyHeader } from '../../topic/compaction-copy.ts'
+import { onLeaderClock } from '../sender-clock.ts'
 import type { QueueLeader } from './leader.ts'
 import { RecentIds } from './recent-ids.ts'
 
 type Sending = readonly [append: Append, onOutcomes: OnOutcomes, source: ReplicaId]
 
 const noHeaders: Headers = {}
-/** A sender's clock that seems to be less far behind may just show the latency of the network. This is a guess. */
-const behindMsMin = 1_000
 
 export class Sends implements Screen {
   readonly ids = new RecentIds()
@@ -35,9 +34,12 @@ export class Sends implements Screen {
     if (!leader.isServing) return this.#hold(sending)
     const [append, onOutcomes, source] = sending
     const behindMs = source === leader.logs.me ? 0 : leader.logs.topics.behindMs(peerOf(source))
+    const now = leader.logs.clock.now()
     const items = append.items.map((item) => {
-      const headers = item.record.headers && admittedHeaders(item.record.headers, behindMs)
-      return headers === item.record.headers ? item : { ...item, record: { ...item.record, headers } }
+      // Only a migration may name the original of a message.
+      const given = item.record.headers
+      const headers = given && onLeaderClock(withoutCopyHeader(given), now, behindMs)
+      return headers === given ? item : { ...item, record: { ...item.record, headers } }
     })
     leader.dispatcher.bundler.onArrival()
     return leader.act(() => leader.partition.append({ ...append, items, screen: this }, onOutcomes, source))
@@ -142,13 +144,4 @@ export class Sends implements Screen {
   #laneOf(key: string | undefined, { group }: SendAttributes): string | undefined {
     return this.#leader.isFifo ? key : group
   }
-}
-
-/** Converts the times of a sender whose clock is behind. Only a migration may name the original of a message. */
-function admittedHeaders(given: Headers, behindMs: number): Headers {
-  const headers = withoutCopyHeader(given)
-  if (behindMs < behindMsMin) return headers
-  const names = [sendHeaders.notBefore, sendHeaders.expires].filter((name) => Number(headers[name]) > 0)
-  const times = names.map((name) => [name, String(Math.ceil(Number(headers[name]) + behindMs))])
-  return { ...headers, ...Object.fromEntries(times) }
 }
