@@ -10,7 +10,7 @@ import { Mesh } from './mesh/mesh.ts'
 import { rabbitMqCluster } from './systems/rabbitmq.ts'
 
 const peers = 3
-/** How long new peers need to exchange presence cards, and groups need to assign their slots. */
+/** How long new peers need to exchange presence cards, and groups need to elect their leaders. */
 const settleMs = 10_000
 const openMsPerQueue = 25
 /**

@@ -34,7 +34,13 @@ export class Deleted implements Judge {
 
   pending(): string[] {
     const views = this.#views
-    return [...this.#unwritten(), ...this.#apart(views), ...this.#forgotten(views), ...this.#left(views)]
+    return [
+      ...this.#unended(),
+      ...this.#unwritten(),
+      ...this.#apart(views),
+      ...this.#forgotten(views),
+      ...this.#left(views),
+    ]
   }
 
   /** Returns the topics that were deleted and have not been used since. */
@@ -160,6 +166,15 @@ export class Deleted implements Judge {
       return known.size > 1
     })
     return some(apart, (name) => `peers know different entries ${name}`)
+  }
+
+  /** A deletion that has waited for a majority may still remove records that a fresh reader would expect. */
+  #unended(): string[] {
+    const { deletions, peerNotes } = this.#evidence.history
+    const hasDied = ({ peer, at }: DeletionCall) =>
+      peerNotes.some((note) => note.peer === peer && note.at >= at && (note.what === 'killed' || note.what === 'power'))
+    const open = deletions.calls.filter((call) => call.endedAt === undefined && !hasDied(call))
+    return some(open, ({ peer, entry }) => `${peer} is still writing ${entry}`)
   }
 
   #unwritten(): string[] {

@@ -73,7 +73,8 @@ export function lossOf({ plan, history }: Recorded, mark: string): string | unde
     return isVolatile && history.disks.lossOf(mark, isInMemory) ? 'only peers in memory had it' : undefined
   }
   const partitions = history.disks.batchesOf(mark).flatMap(({ topic }) => history.partitions.get(topic) ?? [])
-  if (partitions.some(({ lostAt }) => lostAt < never)) return 'half of the voters lost data'
+  if (partitions.length > 0)
+    return partitions.some(({ lostAt }) => lostAt < never) ? 'half of the voters lost data' : undefined
   const { hostile, amnesic = [] } = plan.workload
   return history.disks.lossOf(mark, (peer) => !hostile.includes(peer) && !amnesic.includes(peer))
 }

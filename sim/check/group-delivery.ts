@@ -2,7 +2,7 @@
 
 import { never } from '../disks/history.ts'
 import type { GroupPlan } from '../plan.ts'
-import { type GroupDelivery, groupOf, isAcked, isQueue, recordOf } from '../workload/group/history.ts'
+import { type GroupDelivery, groupOf, isAcked, isQueue, queueNameOf, recordOf } from '../workload/group/history.ts'
 import { clockSpread } from './clocks.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { deadTooEarly } from './dead-letter.ts'
@@ -125,8 +125,7 @@ export class GroupDeliveries {
     const isWithin = (time = never) => time >= at - roundMs && time <= to
     const hasJumped = history.faults.some((note) => 'skewMs' in note.event && [note.at, note.endedAt].some(isWithin))
     if (hasJumped) return "a member's clock jumped"
-    const hasNewLeader = [...history.partitions.values()].some(({ terms }) => terms.some((term) => isWithin(term.at)))
-    return hasNewLeader ? 'a new leader had another clock' : undefined
+    return this.#mayHaveNewLeader(at, to) ? 'a new leader had another clock' : undefined
   }
 
   /** Returns when the record was settled, the delivery timed out, or the process died. */
@@ -216,12 +215,21 @@ export class GroupDeliveries {
     })
   }
 
-  /** The leader keeps nothing of a finished record, so it takes a repeated call for the one that has finished it. */
+  /** The first copy of a repeated call may have had its effect, so a leader that cannot tell lets the call succeed. */
   #whyUntold({ at, settled }: GroupDelivery): string | undefined {
-    const { at: askedAt = at, endedAt = askedAt } = settled ?? {}
+    const { at: askedAt = at, endedAt = askedAt, how } = settled ?? {}
     const reason = this.#exemptions.between(at, endedAt)
-    if (reason !== undefined) return reason
-    return this.#disturbances.isCalm(askedAt, endedAt) ? undefined : 'a fault may have repeated the call'
+    if (reason !== undefined || this.#disturbances.isCalm(askedAt, endedAt)) return reason
+    if (how === 'nack') return 'a fault may have repeated the nack'
+    return this.#mayHaveNewLeader(at, endedAt) ? 'a fault may have repeated the ack at a new leader' : undefined
+  }
+
+  #mayHaveNewLeader(from: number, to: number): boolean {
+    const { disks, groups, partitions } = this.#evidence.history
+    const terms = groups
+      .logsOf(queueNameOf(this.#group))
+      .flatMap((log) => partitions.get(`$logs.${log}.0`)?.terms ?? [])
+    return !disks.isWatched || terms.some(({ at }) => at >= from && at <= to)
   }
 }
 

@@ -4,6 +4,7 @@
  * and leaders.
  */
 
+import { limits } from '../../node/index.ts'
 import type { Publication } from '../history.ts'
 import type { GroupPlan } from '../plan.ts'
 import { type GroupDelivery, isAcked } from '../workload/group/history.ts'
@@ -18,6 +19,8 @@ export interface Finding {
 
 /** The tolerance for late timers and rounding (a guess). */
 const turnMs = 50
+/** The leader decides whether a message has expired. Its commit and its response may then take this long. */
+const deliveryMs = limits.queueImmediateMs + limits.queueFreshMs
 
 export function findingsInQueue(
   evidence: Evidence,
@@ -38,7 +41,7 @@ export function findingsInQueue(
     const spreadMs = clockSpread(evidence, peers, one.at) + turnMs
     if (one.at < at + delayMs - spreadMs)
       wrong.push({ at: one.at, text: `${name}, ${Math.round(at + delayMs - one.at)} ms before its time` })
-    if (one.at > at + expiresMs + spreadMs)
+    if (one.at > at + expiresMs + spreadMs + deliveryMs)
       wrong.push({ at: one.at, text: `${name}, ${Math.round(one.at - at - expiresMs)} ms after it expired` })
     const id = dedupOf(queue, publication)
     if (id === undefined) continue

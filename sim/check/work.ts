@@ -75,9 +75,13 @@ export class Work implements Judge {
     return this.#evidence.history.work.commits.flatMap((commit) => commitConfirmationOf(commit) ?? [])
   }
 
-  /** A commit may stay partial only if its record in the journal, or one of its messages, was destroyed. */
-  #whyTorn(commit: CommitAttempt): string | undefined {
-    return [journal, ...commit.queues].map((topic) => lossOf(this.#evidence, markOf(topic, commit.id))).find(Boolean)
+  /** A commit may stay partial only if its record in the journal was destroyed, or one of its queues has stopped. */
+  #whyTorn({ id, queues, input }: CommitAttempt): string | undefined {
+    const evidence = this.#evidence
+    const needed = input === undefined ? queues : [...queues, 'orders']
+    const hasStopped = needed.some((queue) => queueLostAt(evidence, queue) <= evidence.history.now)
+    if (hasStopped) return 'half of the voters lost data'
+    return [journal, ...queues].map((topic) => lossOf(evidence, markOf(topic, id))).find(Boolean)
   }
 
   #whyLost(order: Order): string | undefined {

@@ -57,11 +57,11 @@ const wrong: [name: string, RegExp, of: Partial<GroupPlan>, tell: (story: Story)
   ],
   [
     'a record that expired',
-    /a received 0 of t at 61500 ms, 500 ms after it expired/,
+    /a received 0 of t at 64500 ms, 3500 ms after it expired/,
     {},
     (story) => {
       story.made.publish(1, { expiresMs: 1_000 })
-      story.made.now += 1_500
+      story.made.now += 4_500
       work(story, story.a, 0)
     },
   ],

@@ -3,9 +3,8 @@
  * and tries another if that one fails. Nothing is stored, and no majority is needed. See docs/internals/queues.md.
  */
 
-import { raceSignal } from 'race-signal'
 import { z } from 'zod'
-import { sleep, waitAtMost } from '../../base/async.ts'
+import { raceSignal, sleep, waitAtMost } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Random, Timer } from '../../base/ports.ts'

@@ -108,7 +108,7 @@ export class Responders {
       this.#dequeue(desk, job)
       desk.seats.delete(seat)
       desk.seats.add(seat)
-      const work: Promise<void> = replyTo(job.call, seat).then((reply) => {
+      const work: Promise<void> = replyTo(job.call, seat, () => !desk.seats.has(seat)).then((reply) => {
         job.reply.resolve(reply)
         seat.working.delete(work)
         this.#start(desk)
@@ -131,6 +131,7 @@ export class Responders {
 async function replyTo(
   { data, headers, from, time, attempt }: Call,
   { codec, handler }: ResponderSeat,
+  hasEnded: () => boolean,
 ): Promise<Reply> {
   try {
     // The handler must not run within the caller's own call.
@@ -141,6 +142,7 @@ async function replyTo(
     return { outcome: 'answered', data: new Uint8Array(value) }
   } catch (error) {
     // A handler that fails because its peer closes has not judged the request, so another responder gets it.
-    return isError(error, 'PeerClosed') ? { outcome: 'declined' } : { outcome: 'failed', reason: reasonOf(error) }
+    if (isError(error, 'PeerClosed') && hasEnded()) return { outcome: 'declined' }
+    return { outcome: 'failed', reason: reasonOf(error) }
   }
 }

@@ -10,7 +10,14 @@ import { groupComparison, groupWorkload } from './group.ts'
 import { idleLinksComparison } from './idle-links.ts'
 import { jmsComparison } from './jms.ts'
 import { kafkaComparison, partitionsComparison, shareComparison } from './kafka.ts'
-import { busyComparison, busyWorkload, hopComparison, hopWorkload, type LatencyWorkload } from './latency.ts'
+import {
+  busyComparison,
+  busyWorkload,
+  hopComparison,
+  hopWorkload,
+  type LatencyWorkload,
+  requestComparison,
+} from './latency.ts'
 import { linkComparison } from './link.ts'
 import { logComparison, logWorkload } from './log.ts'
 import { memoryComparison } from './memory.ts'
@@ -52,6 +59,7 @@ function all(hops: LatencyWorkload): Comparison<string>[] {
     ...publishWorkloads.map(publishComparison),
     logComparison(logWorkload),
     hopComparison(hops),
+    requestComparison(hops),
     busyComparison(busyWorkload),
     groupComparison(groupWorkload),
     sqsComparison(sqsWorkload),

@@ -69,6 +69,26 @@ async function hopTurn(system: SystemName, records: number): Promise<Turn> {
   return turnOf(delaysMs.slice(hopWarmUps), records)
 }
 
+export function requestComparison({ records }: LatencyWorkload): Comparison {
+  return {
+    name: 'request',
+    title: `The round trip of a request of ${bytes} B, between two of three idle processes`,
+    figures,
+    systems: ['grapevine-requests', 'grapevine-before', 'nats'],
+    aims: [],
+    turn: (system) => requestTurn(system, records),
+  }
+}
+
+async function requestTurn(system: SystemName, records: number): Promise<Turn> {
+  await using pool = await ClientPool.start(system, 3, 'round-trip')
+  await pool.ask(1, { type: 'listen' })
+  const pace = (count: number) =>
+    pool.ask<Published>(0, { type: 'pace', payload: bytes, records: count, everyMs: hopEveryMs })
+  await pace(hopWarmUps)
+  return turnOf((await pace(records)).tookMs, records)
+}
+
 export function busyComparison({ records }: LatencyWorkload): Comparison {
   return {
     name: 'busy',
