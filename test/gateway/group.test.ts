@@ -320,7 +320,7 @@ test('groups are listed with who is in them and how far they are, also by a peer
     const list = await guest.groups('jobs')
     return list.length > 0 ? list : undefined
   })
-  assert.equal([seen[0]?.members[0]?.peer, seen[0]?.lag], [local.id, undefined])
+  assert.equal([seen[0]?.members[0]?.peer, seen[0]?.lag], [local.id, 4])
   assert.equal(await guest.topics().then((topics) => topics.filter(({ held }) => held !== 'none')), [])
 })
 

@@ -41,8 +41,8 @@ test('the overview names an absent peer and its missing replicas, and only the s
   await acquainted([first, second, third])
   await first.topic('orders').publish(1)
   await first.queue('jobs').send('job')
-  await createQueue(first.queue('jobs'))
-  await Promise.all(['orders', 'jobs'].map((name) => carried(first, name, 3)))
+  await carried(first, 'orders', 3)
+  await until(async () => (await first.inventory()).queues[0].copies === 3, 60_000, 'three replicas of jobs')
   const { page, wrong } = await open(tools, looks[0], [first])
   const health = page.getByRole('region', { name: 'Health' })
   const tile = (name: string, value: RegExp) =>

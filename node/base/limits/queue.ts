@@ -36,6 +36,8 @@ export const queueLimits = {
    * The message groups whose consumer a peer remembers. Above the limit, the longest idle group may change consumer.
    */
   queueGroupOwnersMax: 100_000,
+  /** The attempt ids of receives whose age a leader remembers. A forgotten id counts as new. */
+  queueAttemptIdsMax: 20_000,
   /** Priorities range from 0 (least urgent) to `queuePriorityMax`, as in JMS. `queuePriority` is the default. */
   queuePriorityMax: 9,
   queuePriority: 4,

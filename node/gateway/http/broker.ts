@@ -187,8 +187,6 @@ export interface ApiBroker {
   readonly pushes: Pick<QueuePushes, 'status' | 'stop'>
   /** The schedule ends when `user` may no longer send the message. */
   addSchedule(message: AddressedMessage, schedule: Schedule, user: string | undefined): Promise<string>
-  /** Whether a dead-letter topic exists. Looking into a missing one would create a queue. */
-  hasDeadLetters(topic: string): Promise<boolean>
   /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
   withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
   /**
@@ -246,11 +244,6 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
       stop: (name) => peer.queue(name).stopPush(),
     },
     addSchedule: (...given) => (peer.schedules as { add: ApiBroker['addSchedule'] }).add(...given),
-    hasDeadLetters: async (on) => {
-      await local.broker?.view.refresh()
-      if (hasWildcard(on) || local.broker?.catalog.kindsOf(on as TopicName).length !== 0) return true
-      return (await peer.topics()).some(({ name }) => name === on)
-    },
     withRules: (on, records) => local.broker?.intake.withRules(on, records) ?? records,
     roomCheckOf: (on) => {
       const intake = local.broker?.intake

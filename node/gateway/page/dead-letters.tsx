@@ -1,4 +1,5 @@
 /** Shows the dead letters of a consumer group, and lets the user redrive them. The group may read a topic or a log. */
+
 import { useEffect, useState } from 'preact/hooks'
 import type { DeadLettersJson } from '../http/record-json.ts'
 import type { ShownRecord } from '../http/search.ts'
@@ -7,8 +8,8 @@ import { useChosen } from './chosen.tsx'
 import { Ask } from './forms.tsx'
 import { isReadOnly } from './me.ts'
 import { Records, reasonColumn, shownOf } from './records.tsx'
+import { useInventory } from './state.ts'
 import { many, messageOf } from './text.ts'
-import { useTopics } from './topics.tsx'
 
 const lettersMax = 100
 
@@ -26,11 +27,9 @@ export interface DeadLettersProps {
 export function DeadLetters({ name, from, to, api, group }: DeadLettersProps) {
   const [letters, setLetters] = useState<ShownRecord[]>([])
   const [failure, setFailure] = useState('')
-  // Do not request the dead letters while `end` is 0. The dead-letter queue may not exist yet, and the request would
-  // create it.
-  const end = useTopics()?.find((topic) => topic.name === to)?.endOffset ?? 0
+  const queue = useInventory()?.queues.find(({ storedName }) => storedName === to)
   const look = async () => {
-    if (end === 0 || isReadOnly()) return
+    if (isReadOnly()) return
     try {
       const { records } = await post<DeadLettersJson>(`${api}/dead`, { ...group, max: lettersMax })
       setLetters(records.map(shownOf))
@@ -39,7 +38,7 @@ export function DeadLetters({ name, from, to, api, group }: DeadLettersProps) {
     }
   }
   // biome-ignore lint/correctness/useExhaustiveDependencies: `look` depends on these
-  useEffect(() => void look(), [from, name, end])
+  useEffect(() => void look(), [from, name, queue?.backlog, queue?.bytes])
   const move = async (ids?: string[]) => {
     const { count: moved } = await post<{ count: number }>(`${api}/redrive`, { ...group, ids })
     await look()

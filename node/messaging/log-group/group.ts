@@ -224,7 +224,8 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {
     const max = checkMax('browse', options, browseMax)
     const dead = await this.#parts.logs.groups.dead.deadLettersIn(this.#settings.deadLetter)
-    return dead.backend.browse<T>({ codec: this.#parts.codec, max, isWanted: (headers) => this.#isOurs(headers) })
+    const isWanted = (headers: Headers) => this.#isOurs(headers)
+    return dead?.backend.browse<T>({ codec: this.#parts.codec, max, isWanted }) ?? []
   }
 
   async redrive(options: RedriveOptions = {}): Promise<number> {
@@ -232,13 +233,11 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     const { logs, find } = this.#parts
     const { deadLetter } = this.#settings
     const redriver = new Redriver({ logs, log: this.log, group: this.name, topics: topicsOf(await find()), deadLetter })
+    const ids = checkIds(options)
     const dead = await logs.groups.dead.deadLettersIn(deadLetter)
+    if (dead === undefined) return 0
     const targetOf = (headers: Headers) => (this.#isOurs(headers) ? redriver.send : undefined)
-    return redrive(
-      { dead, targetOf, original: async () => undefined, lostError: redriver.lostError },
-      max,
-      checkIds(options),
-    )
+    return redrive({ dead, targetOf, original: async () => undefined, lostError: redriver.lostError }, max, ids)
   }
 
   events(): AsyncIterable<GroupEvent> {

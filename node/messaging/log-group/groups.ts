@@ -19,8 +19,8 @@ import type { LogMember } from './member.ts'
 export type GroupContext = SharingContext & CoordinatorContext & { readonly groups: LogGroups }
 
 export interface DeadLetterParts {
-  /** Opens a dead-letter queue. */
-  deadLettersIn(name: TopicName): Promise<RedriveParts['dead']>
+  /** Opens a dead-letter queue if it exists. */
+  deadLettersIn(name: TopicName): Promise<RedriveParts['dead'] | undefined>
   sendDeadLetter(to: TopicName, letter: RecordInput): Promise<void>
 }
 

@@ -225,7 +225,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
       await appendDeadLetter(topics, parseTopic(to), letter)
       queues.rules.catalog.onDeadLetter(to)
     },
-    deadLettersIn: (name) => queues.openWithCurrentSettings(name),
+    deadLettersIn: (name) => queues.openIfThere(name),
     routing,
     intake: queues.rules.intake,
     registryFetched,

@@ -59,8 +59,8 @@ test('a user with a certificate of the right authority needs no password', async
 
 test('a client that publishes to a full disk has to wait, and is told', async ({ use }) => {
   const { disk, faults } = faultyDisk(memoryDisk())
-  const endpoint = await endpointOf(use, await peerOn(use, { disk }))
-  const connection = await connectTo(use, endpoint)
+  const peer = await peerOn(use, { disk })
+  const connection = await connectTo(use, await endpointOf(use, peer))
   const heard: string[] = []
   connection.on('blocked', (reason) => heard.push(reason))
   connection.on('unblocked', () => heard.push('go on'))
@@ -71,14 +71,15 @@ test('a client that publishes to a full disk has to wait, and is told', async ({
     channel.sendToQueue('jobs', Buffer.from('a'), {}, (error) => outcomes.push(error ? 'refused' : 'stored'))
   faults.quota = 0
   send()
-  await until(() => outcomes.length === 1, 5_000, 'the first answer')
+  await until(() => peer.broker.pressure.shortage !== undefined, 5_000, 'the failed write')
   send()
   await until(() => heard.length === 1, 5_000, 'the warning')
+  assert.equal(outcomes, [])
   faults.quota = Number.POSITIVE_INFINITY
   send()
   await until(() => outcomes.length === 3, 15_000, 'all answers')
   assert.equal(heard, ['low on disk', 'go on'])
-  assert.equal([outcomes[0], outcomes[2]], ['refused', 'stored'])
+  assert.equal(outcomes, ['stored', 'stored', 'stored'])
 })
 
 test('status says who consumes, and how many messages they have', async ({ use }) => {

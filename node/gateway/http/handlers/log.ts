@@ -2,7 +2,6 @@
 import type { LogTarget } from '../../../base/types.ts'
 import type { logApi } from '../api/log.ts'
 import type { ApiBroker } from '../broker.ts'
-import type { Caller } from '../caller.ts'
 import { searchLog } from '../log-search.ts'
 import { deadLettersJsonOf } from '../record-json.ts'
 import type { Body, Handlers } from '../route.ts'
@@ -11,8 +10,6 @@ import { base64Of, valueBytes } from '../value.ts'
 export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
   const groupOf = ({ log, group, deadLetter }: Body<'POST /v1/log/group/dead'>) =>
     broker.log(log).group(group, { ...(deadLetter !== undefined && { deadLetter }) })
-  const lacksDead = async ({ log, deadLetter = `${log}.dead` }: Body<'POST /v1/log/group/dead'>, caller: Caller) =>
-    !caller.has('administrator') && !(await broker.hasDeadLetters(deadLetter))
   return {
     'GET /v1/logs': () => broker.peer.logs(),
     'POST /v1/log/create': ({ body: { log, options, codec } }) => broker.log(log, options).create(codec),
@@ -38,14 +35,10 @@ export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
         .group(group)
         .seek(to, { ...(partition !== undefined && { partition }) }),
     'POST /v1/log/group/delete': ({ body: { log, group } }) => broker.log(log).group(group).delete(),
-    'POST /v1/log/group/dead': async ({ body: { max, ...group }, request: { apiCaller } }) =>
-      (await lacksDead(group, apiCaller))
-        ? { records: [] }
-        : deadLettersJsonOf(await groupOf(group).deadLetters({ ...(max !== undefined && { max }) })),
-    'POST /v1/log/group/redrive': async ({ body: { max, ids, ...group }, request: { apiCaller } }) => ({
-      count: (await lacksDead(group, apiCaller))
-        ? 0
-        : await groupOf(group).redrive({ ids, ...(max !== undefined && { max }) }),
+    'POST /v1/log/group/dead': async ({ body: { max, ...group } }) =>
+      deadLettersJsonOf(await groupOf(group).deadLetters({ ...(max !== undefined && { max }) })),
+    'POST /v1/log/group/redrive': async ({ body: { max, ids, ...group } }) => ({
+      count: await groupOf(group).redrive({ ids, ...(max !== undefined && { max }) }),
     }),
     'POST /v1/log/grow': ({ body }) => broker.log(body.log).grow(body.partitions),
     'POST /v1/log/terminate': ({ body }) => broker.log(body.log).terminate(),

@@ -69,12 +69,9 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       const mayBeMore = shown.length < found.length || shown.length >= max
       return { records: shown.map(jsonOf), ...(last && mayBeMore && { next: last.offset + 1 }) }
     },
-    'POST /v1/queue/redrive': async ({ body, request: { apiCaller } }) => {
-      const queue = queueOf(body)
-      const mayOpen =
-        apiCaller.has('administrator') || (await broker.hasDeadLetters((await queue.stats()).settings.deadLetter))
-      return { count: mayOpen ? await queue.redrive({ max: body.max, to: body.to, ids: body.ids }) : 0 }
-    },
+    'POST /v1/queue/redrive': async ({ body }) => ({
+      count: await queueOf(body).redrive({ max: body.max, to: body.to, ids: body.ids }),
+    }),
     'POST /v1/queue/purge': async ({ body, request }) => ({
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }, () => !hasLeft(request.raw)),
     }),

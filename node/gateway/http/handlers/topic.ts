@@ -2,7 +2,6 @@
 
 import type { topicApi } from '../api/topic.ts'
 import type { ApiBroker } from '../broker.ts'
-import type { Caller } from '../caller.ts'
 import type { GroupOpening } from '../frame.ts'
 import { deadLettersJsonOf } from '../record-json.ts'
 import type { Handlers } from '../route.ts'
@@ -11,8 +10,6 @@ import { base64Of, valueBytes } from '../value.ts'
 
 export function topicHandlers(broker: ApiBroker): Handlers<typeof topicApi> {
   const groupOf = ({ topic, group, options }: GroupOpening) => broker.group(topic, group, options)
-  const lacksDead = async (body: GroupOpening, caller: Caller) =>
-    !caller.has('administrator') && !(await broker.hasDeadLetters((await groupOf(body).status()).settings.deadLetter))
   return {
     'POST /v1/topic/settings': ({ body }) => broker.topic(body.topic).settings(),
     'POST /v1/topic/configure': ({ body }) => broker.topic(body.topic).configure(body.settings, body.codec),
@@ -31,14 +28,10 @@ export function topicHandlers(broker: ApiBroker): Handlers<typeof topicApi> {
     },
     'POST /v1/group/seek': ({ body }) => groupOf(body).seek(body.to),
     'POST /v1/group/delete': ({ body }) => groupOf(body).delete(),
-    'POST /v1/group/dead': async ({ body, request: { apiCaller } }) =>
-      (await lacksDead(body, apiCaller))
-        ? { records: [] }
-        : deadLettersJsonOf(await groupOf(body).deadLetters({ ...(body.max !== undefined && { max: body.max }) })),
-    'POST /v1/group/redrive': async ({ body, request: { apiCaller } }) => ({
-      count: (await lacksDead(body, apiCaller))
-        ? 0
-        : await groupOf(body).redrive({ ids: body.ids, ...(body.max !== undefined && { max: body.max }) }),
+    'POST /v1/group/dead': async ({ body }) =>
+      deadLettersJsonOf(await groupOf(body).deadLetters({ ...(body.max !== undefined && { max: body.max }) })),
+    'POST /v1/group/redrive': async ({ body }) => ({
+      count: await groupOf(body).redrive({ ids: body.ids, ...(body.max !== undefined && { max: body.max }) }),
     }),
     'POST /v1/request': async ({ body: { topic, value, timeoutMs, headers } }) => {
       const given = await broker.peer.request<Uint8Array>(topic, Buffer.from(value, 'base64'), {
