@@ -66,7 +66,7 @@ export class PublicGroup<T> implements Group<T> {
   }
 
   events(): AsyncIterable<GroupEvent> {
-    return QueueEvents.of(this.open())
+    return QueueEvents.of(() => this.open())
   }
 
   async deadLetters(options: { max?: number } = {}): Promise<Message<T>[]> {

@@ -88,7 +88,7 @@ export interface Taken extends Messages {
   readonly rival?: PeerId
   /** Answers `peeks`. */
   readonly isReady?: boolean
-  /** How many records retention has removed before the group had finished them. */
+  /** How many records retention has removed before the group had finished them. Set if the caller should warn. */
   readonly skipped?: number | undefined
 }
 

@@ -96,7 +96,8 @@ export class HeldSends {
       bytes: size + limits.clientEntryBytes,
       send: () => {
         const heldMs = clock.now() - heldAt
-        send(Math.max(1, Math.ceil(timeoutMs - heldMs)), heldMs).then(resolve, reject)
+        // A message whose caller has stopped waiting still needs time to reach the leader.
+        send(heldMs < timeoutMs ? Math.ceil(timeoutMs - heldMs) : confirmTimeoutMs, heldMs).then(resolve, reject)
       },
     }
     this.#held.add(held)

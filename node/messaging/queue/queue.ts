@@ -6,6 +6,7 @@
 import assert from 'node:assert'
 import { raceSignal } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import { checkWhere } from '../../base/message/where.ts'
@@ -402,7 +403,16 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   events(): AsyncIterable<GroupEvent> {
-    return QueueEvents.of(this.#current ?? this.open())
+    return QueueEvents.of((events) => this.#current ?? this.#whenCreated(events))
+  }
+
+  /** Listening creates no queue. Resolves with undefined if the listener ends first. */
+  async #whenCreated(events: QueueEvents): Promise<LogQueue | undefined> {
+    const { queues, clock } = this.#parts
+    const found = await this.#find()
+    while (found === undefined && !events.isOver && !queues.logs.has(this.name))
+      await clock.tasks.sleep(limits.logTickMs)
+    return events.isOver ? undefined : this.open()
   }
 
   drain(): Promise<void> {

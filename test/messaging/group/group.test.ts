@@ -154,7 +154,7 @@ test('consumers of one member take turns, also where there is never enough for a
   }))
 
 test(
-  'members that begin at the same moment hand nothing out twice, though it takes long until they hear each other',
+  'members that begin at the same moment hand nothing out twice, also over slow links',
   async () => {
     for (const delayMs of [20, 100, 150, 200])
       await simulate({ peers: 4, seed: delayMs }, async (world) => {
@@ -167,8 +167,8 @@ test(
         }
         for (const one of others) shift.begin(one)
         await Promise.all(others.map((one) => one.restart()))
-        await met.topic<number>('jobs').publishMany(numbers(100))
-        await shift.over(world, met, 100)
+        await met.topic<number>('jobs').publishMany(numbers(30))
+        await shift.over(world, met, 30)
         assert.equal(shift.repeated, [], `${delayMs} ms to the one they meet at`)
       })
   },

@@ -202,6 +202,7 @@ test(
 test('a schedule repeats on time, and continues when the peer that stored it is killed', () =>
   simulate({ peers: 3 }, async (world) => {
     const [a, b, c] = world.peers
+    await a.queue('ticks').receive()
     const began = Date.now()
     const id = await a.schedules.add(
       { queue: 'ticks', value: 'tick' },

@@ -217,7 +217,8 @@ test(
       const [worker, sender, reader] = world.peers
       const done = work(worker)
       const subscription = reader.topic('jobs', { codec: 'bytes' }).subscribe({ from: 'earliest' })
-      await world.sleep(10_000)
+      // Each leader copies to a feed of its own, and a topic has no order between feeds.
+      await world.sleep(30_000)
       await world.partition([reader])
       await send(sender, 100)
       await world.until(() => done.length === 100)

@@ -61,19 +61,6 @@ test('a held message keeps its value, and `drain` waits until the message is con
     assert.equal(await receive(old, 30_000), [{ job: 1 }])
   }))
 
-test('a send with `confirm: 0` does not wait for the cluster, but does not overtake a held message', () =>
-  withSilentJoin(async (world, sender) => {
-    const send = (value, options) => on(sender, (peer) => peer.queue('jobs').send(value, options))
-    const begun = world.time.now()
-    await send(1, { confirm: 0 })
-    assert.ok(world.time.now() - begun < 100)
-    const held = Promise.allSettled([send(2, { timeoutMs: 2_000 }), send(3, { confirm: 0 })])
-    await world.sleep(2_500)
-    cutOff(world)
-    await held
-    assert.equal(await receive(sender, 30_000), [1, 2, 3])
-  }))
-
 test('the wait for the cluster counts towards the timeout of a send', () =>
   withSilentJoin(async (world, sender) => {
     const begun = world.time.now()

@@ -3,7 +3,7 @@
  * and the API Reference (API, …/latest/APIReference/…). A record is sent on one peer and received on others.
  */
 import * as assert from 'uvu/assert'
-import { limits, type Queue, type QueueOptions, type QueueRecord } from '../../../node/index.ts'
+import type { Queue, QueueOptions, QueueRecord } from '../../../node/index.ts'
 import type { SimulatedWorld } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { between, type Rule, testRules } from '../../helper/rules.ts'

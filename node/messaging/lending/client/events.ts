@@ -13,10 +13,13 @@ export class QueueEvents extends PullIterator<GroupEvent> {
   readonly #events: GroupEvent[] = []
 
   /** Adds the events of a queue or group. Rejects if that is deleted, or cannot be opened. */
-  async follow(opening: LogQueue | Promise<LogQueue>, about: Pick<GroupEvent, 'topic'> = {}): Promise<void> {
+  async follow(
+    opening: LogQueue | Promise<LogQueue | undefined>,
+    about: Pick<GroupEvent, 'topic'> = {},
+  ): Promise<void> {
     const queue = opening instanceof Promise ? await opening : opening
     let cursor: EventCursor | undefined
-    while (!this.isOver) {
+    while (queue !== undefined && !this.isOver) {
       const asking = queue.ask(eventsCall, { cursor }, limits.queuePollMs + limits.coordinatorCallMs)
       const answer = await asking.catch(expecting('NoMajority'))
       cursor = answer?.cursor
@@ -27,9 +30,9 @@ export class QueueEvents extends PullIterator<GroupEvent> {
   }
 
   /** The iteration ends with its queue or group. The caller's other calls report the reason. */
-  static of(opening: LogQueue | Promise<LogQueue>): QueueEvents {
+  static of(open: (events: QueueEvents) => LogQueue | Promise<LogQueue | undefined>): QueueEvents {
     const events = new QueueEvents()
-    events.follow(opening).catch(() => events.end())
+    events.follow(open(events)).catch(() => events.end())
     return events
   }
 

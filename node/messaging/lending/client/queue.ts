@@ -83,7 +83,6 @@ export class LogQueue {
   readonly #host: QueueHost
   readonly #polls = new Set<Take>()
   readonly #isDraining: () => boolean
-  #skipped = 0
   #seeking: Promise<void> | undefined
   #inFlight = { count: 0, at: 0 }
   #calls = 0
@@ -116,8 +115,7 @@ export class LogQueue {
   }
 
   onSkipped(skipped: number): void {
-    if (skipped > this.#skipped && this.log.group !== undefined) this.#host.onSkipped(this.log.group, skipped)
-    this.#skipped = skipped
+    if (this.log.group !== undefined) this.#host.onSkipped(this.log.group, skipped)
   }
 
   ask<R, A extends object>(

@@ -60,7 +60,7 @@ export class Take {
     const taken = await this.#ask()
     this.#isOver = true
     queue.onInFlight(taken.inFlight)
-    queue.onSkipped(taken.skipped ?? 0)
+    if (taken.skipped !== undefined) queue.onSkipped(taken.skipped)
     this.isReady = taken.isReady === true
     if (taken.rival !== undefined) throw inUse(queue.log, taken.rival)
     const lent = queue.batches === undefined ? this.#open(taken) : await this.#find(taken, queue.batches)

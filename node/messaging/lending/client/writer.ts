@@ -121,7 +121,9 @@ export class LogWriter implements RecordWriter {
   #onCommitted(write: Write, offset: number): void {
     const [logs, { topic }, { confirm, timeoutMs }] = [this.#logs, this.#log as QueueLog, write.sink]
     const copies = logs.votersOf(topic).length >> 1
-    if (confirm === 'auto' || confirm <= copies) this.#onDone(write, offset, copies)
+    // A sole voter commits only what a witness has too.
+    if (confirm === 'auto') this.#onDone(write, offset, Math.max(copies, logs.copies.least >> 1))
+    else if (confirm <= copies) this.#onDone(write, offset, copies)
     else
       logs.copies.reach(topic, { end: offset + 1, count: confirm + 1, timeoutMs }).then(
         () => this.#onDone(write, offset, confirm),

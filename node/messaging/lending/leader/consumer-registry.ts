@@ -19,6 +19,8 @@ export interface Consumer {
   busyAt: number
   /** The consumer with the lowest number has the next turn. */
   turn: number
+  /** A consumer that peeks was told of a message, and has until this time to ask before another one is told. */
+  toldUntil: number
 }
 
 export class ConsumerRegistry {
@@ -63,7 +65,7 @@ export class ConsumerRegistry {
     const { peer } = processOf(holder)
     if (!this.#hasConsumer(peer)) this.#leader.events.add({ type: 'joined', peer })
     const lanes = [...((!isFifo && state.held.get(holder)) || [])].flatMap((offset) => state.index.laneOf(offset) ?? [])
-    const idle = { room: 0, roomUntil: 0, busyAt: 0, reserved: new Set<number>() }
+    const idle = { room: 0, roomUntil: 0, busyAt: 0, toldUntil: 0, reserved: new Set<number>() }
     const consumer = { ...idle, priority, lanes: new Set(lanes), turn: this.#leader.dispatcher.nextTurn() }
     this.all.set(holder, consumer)
     return consumer

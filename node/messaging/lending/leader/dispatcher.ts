@@ -39,6 +39,8 @@ export class Dispatcher {
   readonly #waiting = new Map<Holder, Pull>()
   /** The consumer that last had each sticky group. */
   readonly #owners = new Map<string, Holder>()
+  /** When each attempt id was first used. */
+  readonly #attempts = new Map<string, number>()
   #turns = 0
   readonly bundler: Bundler
 
@@ -75,8 +77,8 @@ export class Dispatcher {
     const answer = await this.#serve(request, consumer)
     if (isExclusive && request.max === 0) await leader.state.store.saved()
     const asOf = request.sentAt + leader.logs.steady.now() - arrivedAt
-    const { settings, state, feeder } = leader
-    const skipped = feeder?.references.facts.skipped
+    const { settings, state } = leader
+    const skipped = leader.events.takeSkipped()
     return { ...answer, asOf, visibilityMs: settings.visibilityMs, inFlight: state.index.counts.lent, skipped }
   }
 
@@ -114,7 +116,7 @@ export class Dispatcher {
       while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull))
     }
     for (const pull of pulls) this.#giveFollowers(pull)
-    for (const pull of pulls) pull.isReady = pull.request.peeks === true && (pull.selection?.ready.size ?? 0) > 0
+    this.#tell(pulls.filter(({ request }) => request.peeks))
     return all.filter(isComplete)
   }
 
@@ -146,6 +148,7 @@ export class Dispatcher {
     if (known?.request.number === number) return known.result.promise
     if (known !== undefined && known.request.number > number) return Promise.resolve(none)
     const [attempt] = /~.*/.exec(holder) ?? []
+    if (attempt !== undefined && this.#isOutdated(attempt)) return undefined
     const first = (attempt && held.keys().find((each) => each.endsWith(attempt))) || holder
     const offsets =
       isRepeat || attempt ? [...(held.get(first) ?? [])].filter((at) => index.noteOf(at)?.number === number) : []
@@ -153,6 +156,15 @@ export class Dispatcher {
     // A leader that has been replaced must not repeat its loans, so prove the leadership with a commit.
     store.onChanged()
     return this.#deliver(first, number, offsets)
+  }
+
+  /** As in SQS, an attempt id counts for five minutes from its first use. */
+  #isOutdated(attempt: string): boolean {
+    const { now } = this.#leader
+    const firstAt = this.#attempts.get(attempt) ?? now
+    const isOutdated = now - firstAt >= limits.queueDedupMs
+    setRecent(this.#attempts, attempt, isOutdated ? now : firstAt, limits.queueAttemptIdsMax)
+    return isOutdated
   }
 
   #wait(request: TakeRequest, consumer: Consumer | undefined): Promise<Messages> {
@@ -169,6 +181,7 @@ export class Dispatcher {
     if (consumer !== undefined) {
       consumer.room = where === undefined ? (request.seat?.room ?? 0) : 0
       consumer.roomUntil = Number.POSITIVE_INFINITY
+      consumer.toldUntil = 0
     }
     return result.promise
   }
@@ -181,7 +194,7 @@ export class Dispatcher {
       if (offset === undefined) return false
       if (!pull.selection?.has(offset)) continue
       this.#giveFollowers(pull, offset)
-      if (!hasRoom(pull)) {
+      if (!hasRoom(pull) || this.#mayDieUnseen(pull, offset)) {
         state.index.offer(pull.selection, offset)
         return false
       }
@@ -196,6 +209,25 @@ export class Dispatcher {
       if (!isFifo && owner.consumer !== undefined) this.#keep(owner, lane, offset)
     } while (pull.consumer === undefined)
     return true
+  }
+
+  /** Tells only as many peeking consumers as there are messages. Otherwise the nearest one would get them all. */
+  #tell(peeks: readonly Pull[]): void {
+    const { consumers, steadyNow } = this.#leader
+    if (peeks.length === 0) return
+    let told = consumers.all.values().reduce((sum, { toldUntil }) => sum + Number(toldUntil > steadyNow), 0)
+    for (const pull of peeks) {
+      if (pull.consumer === undefined || (pull.selection?.ready.size ?? 0) <= told) continue
+      pull.isReady = true
+      pull.consumer.toldUntil = steadyNow + limits.logTickMs
+      told++
+    }
+  }
+
+  /** The application may crash before it reaches a prefetched message, which must not cost that its last attempt. */
+  #mayDieUnseen({ consumer, offsets, request }: Pull, offset: number): boolean {
+    const isPrefetched = consumer !== undefined && request.defaults === undefined && offsets.length > 0
+    return isPrefetched && this.#leader.loans.isLastTry(offset)
   }
 
   /** Returns the request of the group's consumer, or the consumer itself if the message must wait for room. */

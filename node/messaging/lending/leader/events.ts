@@ -8,6 +8,8 @@ import type { QueueLeader } from './leader.ts'
 
 type Happening = GroupEvent extends infer E ? (E extends GroupEvent ? Omit<E, 'time'> : never) : never
 
+const warnEveryMs = 60_000
+
 export class LeaderEvents {
   readonly #leader: QueueLeader
   readonly #added = new Wakeup()
@@ -15,6 +17,8 @@ export class LeaderEvents {
   #count = 0
   /** Events are kept only while somebody has asked for them lately. */
   #askedAt = Number.NEGATIVE_INFINITY
+  #hasSkipped = false
+  #warnedAt = Number.NEGATIVE_INFINITY
 
   constructor(leader: QueueLeader) {
     this.#leader = leader
@@ -22,10 +26,20 @@ export class LeaderEvents {
 
   add(happening: Happening): void {
     const { logs } = this.#leader
+    this.#hasSkipped ||= happening.type === 'skipped'
     if (logs.steady.now() - this.#askedAt > 2 * limits.queuePollMs) return
     if (this.#latest.push({ ...happening, time: logs.clock.now() }) > limits.queueEventsMax) this.#latest.shift()
     this.#count++
     this.#added.wake()
+  }
+
+  /** Returns the number of skipped records if a consumer's peer should now warn about further ones. */
+  takeSkipped(): number | undefined {
+    const { steadyNow, feeder } = this.#leader
+    if (!this.#hasSkipped || steadyNow - this.#warnedAt < warnEveryMs) return undefined
+    this.#hasSkipped = false
+    this.#warnedAt = steadyNow
+    return feeder?.references.facts.skipped
   }
 
   /** The first call of a listener, and its first call at each new leader, only learns where to go on. */

@@ -131,6 +131,12 @@ export class Loans {
     return true
   }
 
+  /** Whether the message has been delivered before, and its next delivery is its last. */
+  isLastTry(offset: number): boolean {
+    const attempt = this.#state.index.noteOf(offset)?.attempt
+    return attempt !== undefined && attempt > 0 && attempt + 1 === receivesMaxOf(this.#leader.settings)
+  }
+
   isReserved(offset: number): boolean {
     return this.#state.index.noteOf(offset)?.commit !== undefined
   }
