@@ -127,7 +127,8 @@ export class Commits {
   /** Returns undefined unless the commit is atomic by itself, because it needs only one batch or one call. */
   #applyDirectly({ writes, acks, reserved }: Commit, own: readonly CommitAck[]): Promise<boolean> | undefined {
     const ackAll = () => Promise.all(own.map((each) => each.ack())).then(() => true)
-    const [[write], receipts] = [writes, [...acks, ...reserved]]
+    const [write] = writes
+    const receipts = [...acks, ...reserved]
     if (write === undefined) {
       if (receipts.length > limits.logLoansMax || new Set(receipts.map(({ queue }) => queue)).size > 1) return undefined
       if (reserved.length === 0) return ackAll()
@@ -140,7 +141,9 @@ export class Commits {
   /** `own` are the messages that need no reservation. Resolves with false if a leader has refused the others. */
   async #applyThroughJournal(commit: Commit, own: readonly CommitAck[]): Promise<boolean> {
     const { writes, reserved } = commit
-    const [id, effects, beganAt] = [this.#nextId(), this.#effects, this.#options.clock.now()]
+    const id = this.#nextId()
+    const effects = this.#effects
+    const beganAt = this.#options.clock.now()
     this.#applying.add(id.number)
     try {
       try {

@@ -77,7 +77,8 @@ export class PublicGroup<T> implements Group<T> {
 
   async redrive(options: RedriveOptions = {}): Promise<number> {
     const { topics, queues } = this.#groups.options
-    const [max, ids] = [checkMax('redrive', options, Number.POSITIVE_INFINITY), checkIds(options)]
+    const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
+    const ids = checkIds(options)
     const dead = await this.#openDead()
     const target = { topic: topics.own<Uint8Array>(this.topic, codecOf('bytes')), group: this.name }
     const targetOf = (headers: Headers): Target | undefined => (this.#isOurs(headers) ? target : undefined)

@@ -76,7 +76,8 @@ export class QueueLogs {
   }
 
   add(entry: LogEntry): QueueLog | undefined {
-    const [topic, { queue, id }] = [logTopicOf(entry.id, 0), entry]
+    const topic = logTopicOf(entry.id, 0)
+    const { queue, id } = entry
     if (queue === undefined || this.byTopic.has(topic)) return undefined
     const log: QueueLog = { ...queue, entry, topic, feed: `${id}${id}` as FeedId }
     this.byTopic.set(topic, log)

@@ -161,7 +161,8 @@ export class LogQueues {
   /** Returns undefined unless the partition belongs to a queue, and this peer leads it. */
   leaderOf(partition: Replica): QueueLeader | undefined {
     const { topic } = partition
-    const [known, log] = [this.#leaders.get(topic), this.catalog.byTopic.get(topic)]
+    const known = this.#leaders.get(topic)
+    const log = this.catalog.byTopic.get(topic)
     if (known?.isCurrent) return known
     this.#end(topic)
     if (log === undefined || !partition.isLeading) return undefined
@@ -262,9 +263,8 @@ export class LogQueues {
     this.isDraining = true
     const names = new Set([...this.#open.keys(), ...this.#consumers.keys()])
     const draining = Promise.all(Array.from(names, (name) => this.drainOne(name)))
-    const sending = Promise.all(this.turns.values())
     if (names.size > 0) await waitAtMost(this.#logs.steady, limits.lastRecordMs, draining)
-    await sending
+    await Promise.all(this.turns.values())
   }
 
   /** Resolves when the leaders have answered all sends and settlements of this peer. */
@@ -280,7 +280,8 @@ export class LogQueues {
   }
 
   #closeOutdated(name: TopicName): void {
-    const [open, current] = [this.#open.get(name), this.catalog.find(name)]
+    const open = this.#open.get(name)
+    const current = this.catalog.find(name)
     if (open === undefined || open.log === current) return
     this.#open.delete(name)
     const { log } = open
@@ -299,7 +300,8 @@ export class LogQueues {
   }
 
   #follow(log: QueueLog, isVoter: boolean): void {
-    const [{ placement }, carrying] = [this.#host, this.#followed.get(log)]
+    const { placement } = this.#host
+    const carrying = this.#followed.get(log)
     const topic = log.group?.topic
     const onFailed = this.#logs.clock.tasks.reporting('replicate the topic of a group', operatingErrors)
     if (topic === undefined || isVoter === (carrying !== undefined)) return

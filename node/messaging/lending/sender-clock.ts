@@ -21,8 +21,8 @@ export function onLeaderClock(given: Headers, now: number, behindMs: number): He
   if (given[clockHeader] === undefined) return given
   const { [clockHeader]: sentAt, ...headers } = given
   const skewMs = Math.min(now - Number(sentAt), behindMs)
-  if (Math.abs(skewMs) >= skewMsMin)
-    for (const name of timeHeaders)
-      if (Number(headers[name]) > 0) headers[name] = String(Math.ceil(Number(headers[name]) + skewMs))
-  return headers
+  if (Math.abs(skewMs) < skewMsMin) return headers
+  const names = timeHeaders.filter((name) => Number(headers[name]) > 0)
+  const times = names.map((name) => [name, String(Math.ceil(Number(headers[name]) + skewMs))])
+  return { ...headers, ...Object.fromEntries(times) }
 }

@@ -13,7 +13,8 @@ type Handler<R, A> = (leader: QueueLeader, request: R, arrivedAt: number) => Pro
 export function serveCalls(logs: LogContext, leaderOf: (partition: Replica) => QueueLeader | undefined): void {
   const serve = <R, A extends object>(call: LeaderCall<R, A>, handler: Handler<R, A>): void =>
     logs.calls.serve(call, async (partition, request) => {
-      const [leader, arrivedAt] = [leaderOf(partition), logs.steady.now()]
+      const leader = leaderOf(partition)
+      const arrivedAt = logs.steady.now()
       await leader?.loaded
       if (leader?.isMigrating) await leader.imported()
       if (!logs.authority.holds(partition)) await new Promise<void>((resolve) => partition.confirm(resolve))

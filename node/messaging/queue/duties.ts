@@ -17,6 +17,8 @@ export interface DutiesOptions {
   clock: Clock
   /** Whether any message in the queue has expired but has not been dead-lettered yet. */
   hasExpired(queue: TopicName): Promise<boolean>
+  /** Whether the queue's leader knows a consumer. Rejects with `NoMajority`. */
+  isConsumed(queue: TopicName): Promise<boolean>
   delete(queue: TopicName): Promise<void>
 }
 
@@ -86,7 +88,7 @@ export class Duties {
    * further check is needed.
    */
   async #deleteIfUnused(queue: TopicName, rules: Rules): Promise<number | undefined> {
-    const { me, catalog, usage, members, hasExpired } = this.#options
+    const { me, catalog, usage, members, hasExpired, isConsumed } = this.#options
     const { unusedMs } = rules
     const afterUse = (idleMs: number) => (unusedMs === undefined ? undefined : Math.max(1, unusedMs - idleMs))
     const isAbandoned = this.#abandoned.has(queue)
@@ -104,7 +106,8 @@ export class Duties {
     return usage.whileHeld(queue, async ({ consumers, idleMs, isComplete }) => {
       if (consumers > 0) this.#abandoned.delete(queue)
       if (consumers > 0 || (!isAbandoned && idleMs < (unusedMs ?? 0))) return afterUse(idleMs)
-      if (!isComplete) return limits.queueRecheckMs
+      // While a partition heals, the leader may reach a consumer's peer before this peer does.
+      if (!isComplete || (await isConsumed(queue))) return limits.queueRecheckMs
       if (catalog.rulesOf(queue) === rules && !this.#isClosed) await this.#options.delete(queue)
       return undefined
     })

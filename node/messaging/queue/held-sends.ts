@@ -90,7 +90,8 @@ export class HeldSends {
     }
     const { confirm, timeoutMs = confirmTimeoutMs } = asked
     const { promise, resolve, reject } = Promise.withResolvers<R>()
-    const [heldAt, isFetching] = [clock.now(), this.isFetching || this.#visit() !== undefined]
+    const heldAt = clock.now()
+    const isFetching = this.isFetching || this.#visit() !== undefined
     const held: Held = {
       timer: clock.after(timeoutMs, () => reject(stillHeld(confirm, timeoutMs, isFetching))),
       bytes: size + limits.clientEntryBytes,

@@ -4,7 +4,7 @@
  */
 
 import assert from 'node:assert'
-import { raceSignal } from '../../base/async.ts'
+import { raceSignal, waitAtMost } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
@@ -172,15 +172,21 @@ export class PublicQueue<T> implements Queue<T> {
 
   /** `heldMs` is undefined until the message has passed `HeldSends`. */
   async #send(value: T, options: SendOptions, heldMs: number | undefined): Promise<Receipt> {
-    const { codec, heldSends, queues, asked } = this.#parts
+    const { codec, heldSends, queues, asked, clock } = this.#parts
     if (this.#opened !== queues.ready(this.name)) this.#opened = undefined
     const isHeld = heldMs === undefined && heldSends.mustHold(options)
     if (this.#opened !== undefined && !isHeld && !queues.hasWaitingSends(this.name))
       return this.#publish(value, options, heldMs)
     checkSendOptions(options, asked.fifo ?? undefined)
     if (isHeld) return this.#sendLater(value, options)
-    const [copy, own] = [copyOf(codec, value), { ...options, headers: { ...options.headers } }]
-    return queues.inTurn(this.name, this.#openFor(own), () => this.#publish(copy, own, heldMs))
+    const copy = copyOf(codec, value)
+    const own = { ...options, headers: { ...options.headers } }
+    const sending = queues.inTurn(this.name, this.#openFor(own), () => this.#publish(copy, own, heldMs))
+    if (own.timeoutMs === undefined) return sending
+    // Once the queue is open, the send has its own timeout, whose error says more.
+    const receipt = await waitAtMost(clock, own.timeoutMs, sending)
+    if (receipt === undefined && this.#opened === undefined) throw notOpened(this.name, own.timeoutMs)
+    return sending
   }
 
   /** A message with a group must not create the queue that then refuses it. */
@@ -445,6 +451,11 @@ export class PublicQueue<T> implements Queue<T> {
   stopPush(): Promise<boolean> {
     return this.#parts.pushes().stop(this.name)
   }
+}
+
+function notOpened(queue: TopicName, timeoutMs: number): GrapevineError<'ConfirmTimeout'> {
+  const sentence = `queue ${queue} was not ready within ${timeoutMs} ms. The message may still arrive`
+  return new GrapevineError('ConfirmTimeout', sentence, { wanted: 1, copies: 0, timeoutMs, feed: '', seq: 0 })
 }
 
 /** Copies a value that will be published later, because the caller may reuse its buffer in the meantime. */

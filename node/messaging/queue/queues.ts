@@ -132,6 +132,7 @@ export class Queues {
     }
     const own = this.rules.catalog.ownRulesOf(queue.name) ?? noRules
     if (known?.storing !== undefined || changedRules(own, asked) !== undefined) entry.storing = store()
+    // The caller gets the error, and the next caller tries again.
     entry.storing?.catch(() => this.#asked.delete(queue))
     this.#asked.set(queue, entry)
     return entry.storing

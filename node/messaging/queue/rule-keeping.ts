@@ -92,6 +92,7 @@ export class RuleKeeping {
       usage,
       clock: steady,
       hasExpired: async (queue) => ((await countsOf(queue))?.dying ?? 0) > 0,
+      isConsumed: async (queue) => ((await countsOf(queue))?.consumers ?? 0) > 0,
       delete: (queue) => queues.delete(queue),
     })
   }

@@ -162,7 +162,8 @@ export class Usage {
   async whileHeld<T>(queue: TopicName, decide: (survey: Survey) => Promise<T>): Promise<T> {
     const { random, clock } = this.#options
     const id = Buffer.from(random.bytes(8)).toString('hex')
-    const [peers, began] = [this.#peersFor(queue), clock.now()]
+    const peers = this.#peersFor(queue)
+    const began = clock.now()
     try {
       const survey = await this.#survey(peers, { queue, about: 'hold', id }, limits.queueSurveyMs)
       // Each peer's hold on the queue expires after `queueHoldMs`. If the survey took too long, for example because

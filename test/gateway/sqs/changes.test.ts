@@ -6,7 +6,7 @@ import { simulate } from '../../../sim/index.ts'
 import { SqsClient } from '../../../sim/workload/gateway/sqs-client.ts'
 import { Rng } from '../../../sim/world/random.ts'
 import { suite } from '../../helper/suite.ts'
-import { range, takeAll, valuesOf } from '../../messaging/queue/engines.ts'
+import { range, takeAll, valuesOf } from '../../messaging/queue/jobs.ts'
 
 const test = suite('sqs')
 const [second, day] = [1_000, 86_400_000]

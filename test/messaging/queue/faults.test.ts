@@ -5,7 +5,7 @@ import { limits } from '../../../node/base/limits.ts'
 import { simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
-import { countsOf, range, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
+import { countsOf, range, takeAll, takeOne, valuesOf, withQueue } from './jobs.ts'
 
 const test = suite('queue')
 const unconfirmed = /^(ConfirmTimeout|NoMajority)$/
@@ -189,6 +189,15 @@ test('a crash does not use up the attempts of messages beyond the concurrency', 
     await a.crash().then(() => a.restart())
     for (const value of valuesOf(await takeAll(a.queue('jobs'), { waitMs: 15_000 }))) seen.add(value)
     assert.is(seen.size, 2_000)
+  }))
+
+test('the timeout of a send also applies while its queue cannot be created', () =>
+  withQueue({}, async (_, world) => {
+    const [a] = world.peers
+    await world.partition([a])
+    const start = world.now
+    assert.match((await refusal(a.queue('new').send(1, { timeoutMs: 1_000 }))).code, unconfirmed)
+    assert.ok(world.now - start < 1_500, `${world.now - start} ms`)
   }))
 
 test.run()

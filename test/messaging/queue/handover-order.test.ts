@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert'
 import type { QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
-import { valuesOf } from './engines.ts'
+import { valuesOf } from './jobs.ts'
 
 const test = suite('queue')
 

@@ -6,7 +6,7 @@ import { SqsClient } from '../../../sim/workload/gateway/sqs-client.ts'
 import { cutOff } from '../../cluster/claim/mesh.ts'
 import { random, withGateways } from '../../gateway/simulated.ts'
 import { suite } from '../../helper/suite.ts'
-import { range, sorted, valuesOf } from './engines.ts'
+import { range, sorted, valuesOf } from './jobs.ts'
 
 const test = suite('lending')
 

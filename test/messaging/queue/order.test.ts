@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert'
 import { simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
-import { range, takeAll, valuesOf } from './engines.ts'
+import { range, takeAll, valuesOf } from './jobs.ts'
 
 const test = suite('queue')
 const patient = { deadlineMs: 60_000 }

@@ -7,7 +7,7 @@ import { createPeer } from '../../../node/index.ts'
 import { serveMqtt } from '../../../node/mqtt.ts'
 import { simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
-import { takeAll, valuesOf } from './engines.ts'
+import { takeAll, valuesOf } from './jobs.ts'
 
 const test = suite('queue')
 const body = randomBytes(200_000)

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert'
 import { headersOf } from '../../../node/messaging/queue/headers.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
-import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './engines.ts'
+import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './jobs.ts'
 
 const test = suite('queue')
 
@@ -136,12 +136,16 @@ promise('a full queue refuses', { maxLength: 2, overflow: 'reject-publish' }, as
   await a.send(3)
 })
 
-promise('a full queue refuses the rest of a bulk', { maxLength: 5, overflow: 'reject-publish' }, async ([a, b], world) => {
-  await a.send(0)
-  const bulk = world.peers[0].topic('jobs').publishMany(range(20, 1).map((value) => ({ value })))
-  assert.is((await refusal(bulk)).code, 'QueueTooLong')
-  assert.equal(sorted(valuesOf(await takeAll(b))), range(5))
-})
+promise(
+  'a full queue refuses the rest of a bulk',
+  { maxLength: 5, overflow: 'reject-publish' },
+  async ([a, b], world) => {
+    await a.send(0)
+    const bulk = world.peers[0].topic('jobs').publishMany(range(20, 1).map((value) => ({ value })))
+    assert.is((await refusal(bulk)).code, 'QueueTooLong')
+    assert.equal(sorted(valuesOf(await takeAll(b))), range(5))
+  },
+)
 
 promise('a full queue drops its head', { maxLength: 2, keepDropped: true }, async ([a, b], world) => {
   for (const n of range(5)) await a.send(n)

@@ -14,7 +14,7 @@ import { checkReceiveOptions, checkSendOptions } from '../../../node/messaging/q
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
-import { valuesOf } from './engines.ts'
+import { valuesOf } from './jobs.ts'
 
 const test = suite('queue')
 const slow = { deadlineMs: 90_000 }

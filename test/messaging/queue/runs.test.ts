@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert'
 import type { Queue, QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
-import { valuesOf } from './engines.ts'
+import { valuesOf } from './jobs.ts'
 
 const test = suite('queue')
 const open = (peer: SimulatedPeer) => peer.queue<string>('steps', { fifo: true, visibilityMs: 5_000 })

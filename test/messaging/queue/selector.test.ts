@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert'
 import { type ConsumeOptions, isError, type QueueRecord } from '../../../node/index.ts'
 import { type SimulatedPeer, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
-import { range, valuesOf } from './engines.ts'
+import { range, valuesOf } from './jobs.ts'
 
 const test = suite('selectors')
 const slow = { deadlineMs: 120_000 }

@@ -4,7 +4,7 @@ import { simulate } from '../../../sim/index.ts'
 import * as amqp from '../../gateway/amqp091/endpoint.ts'
 import { codeOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
-import { range, takeAll, takeOne, valuesOf } from './engines.ts'
+import { range, takeAll, takeOne, valuesOf } from './jobs.ts'
 
 const test = suite('queue settings')
 

@@ -8,7 +8,7 @@ import type { SimulatedWorld } from '../../../sim/index.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { between, type Rule, testRules } from '../../helper/rules.ts'
 import { suite } from '../../helper/suite.ts'
-import { valuesOf } from './engines.ts'
+import { valuesOf } from './jobs.ts'
 
 const test = suite('sqs')
 

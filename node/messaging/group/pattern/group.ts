@@ -96,10 +96,10 @@ export class PatternGroup<T> implements Group<T> {
     const events = new QueueEvents()
     const follow = (topic: TopicName): void => {
       const following = events.follow(this.#groupOn(topic).open(), { topic })
-      following.catch((error) => (isError(error, 'TopicDeleted') ? undefined : events.end()))
+      following.catch((error) => (isError(error, 'TopicDeleted') ? undefined : events.onFailed(error)))
     }
     events.onEnded = this.#member.watch(follow)
-    this.#member.topics().catch(() => events.end())
+    this.#member.topics().catch((error) => events.onFailed(error))
     return events
   }
 

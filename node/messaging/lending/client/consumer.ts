@@ -195,7 +195,9 @@ export class LogConsumer<T> extends PullIterator<DeliveredRecord<T>> implements 
   }
 
   #ask(): void {
-    const [queue, room, { seat }] = [this.#queue, this.#room, this.#parts]
+    const queue = this.#queue
+    const room = this.#room
+    const { seat } = this.#parts
     this.#gathering?.cancel()
     this.#gathering = undefined
     if (queue === undefined || this.#take !== undefined || this.isOver || this.waiting === 0 || room <= 0) return

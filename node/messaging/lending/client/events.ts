@@ -1,5 +1,6 @@
 /** The iterator of `events()`. It polls the leader from its creation on, so events between two leaders are lost. */
 
+import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { PullIterator } from '../../../base/pull-iterator.ts'
 import { expecting } from '../../../base/tasks.ts'
@@ -30,9 +31,13 @@ export class QueueEvents extends PullIterator<GroupEvent> {
   }
 
   /** The iteration ends with its queue or group. The caller's other calls report the reason. */
+  onFailed(error: unknown): void {
+    this.fail(isError(error) ? undefined : error)
+  }
+
   static of(open: (events: QueueEvents) => LogQueue | Promise<LogQueue | undefined>): QueueEvents {
     const events = new QueueEvents()
-    events.follow(open(events)).catch(() => events.end())
+    events.follow(open(events)).catch((error) => events.onFailed(error))
     return events
   }
 

@@ -69,7 +69,10 @@ export class Loans implements RecordHandler<Loan> {
   deliver<T>(lent: Lent, codec: Codec, owner: Owner): DeliveredRecord<T> | undefined {
     const { delivery: loan } = lent
     const decoded = decode(codec, lent)
-    if (decoded === undefined) return void this.#settleInBackground(loan, 'undecodable')
+    if (decoded === undefined) {
+      this.#settleInBackground(loan, 'undecodable')
+      return undefined
+    }
     const earlier = this.#held.get(loan.index)
     if (earlier !== undefined) this.#free(earlier)
     loan.owner = owner

@@ -71,10 +71,12 @@ export class Take {
   }
 
   async #ask(): Promise<Taken> {
-    const [queue, wanted] = [this.#queue, this.#wanted]
+    const queue = this.#queue
+    const wanted = this.#wanted
     const request = (): TakeRequest => {
       const sentAt = queue.logs.steady.now()
-      const [max, waitMs] = [this.#isCancelled ? 0 : wanted.max, Math.max(0, this.#endsAt - sentAt)]
+      const max = this.#isCancelled ? 0 : wanted.max
+      const waitMs = Math.max(0, this.#endsAt - sentAt)
       return { ...wanted, max, waitMs, sentAt, isRepeat: this.#sends++ > 0 }
     }
     for (;;) {
@@ -90,7 +92,8 @@ export class Take {
   #isFresh({ asOf, visibilityMs }: Taken): boolean {
     const queue = this.#queue
     const usualMs = Math.min(limits.queueFreshMs, Math.max(limits.queueFreshMs / 4, visibilityMs / 4))
-    const [allowedMs, tookMs] = [Math.max(usualMs, queue.transitMs), queue.logs.steady.now() - asOf]
+    const allowedMs = Math.max(usualMs, queue.transitMs)
+    const tookMs = queue.logs.steady.now() - asOf
     queue.transitMs = 2 * Math.min(allowedMs, tookMs)
     this.freshUntil = asOf + allowedMs
     return tookMs < allowedMs
@@ -110,7 +113,8 @@ export class Take {
     const found = await batches.open(taken)
     const lent: Lent[] = []
     for (const [number, run] of taken.runs.map(decodeRun).entries()) {
-      const [batch, first = 0] = [found[number] as Opened, taken.places?.[number]?.[2]]
+      const batch = found[number] as Opened
+      const first = taken.places?.[number]?.[2] ?? 0
       for (let at = 0; at < run.count; at++)
         lent.push({ batch, at: first + at, delivery: this.#loanOf(taken, run, run.offset + at) })
     }
@@ -121,7 +125,8 @@ export class Take {
 
   #loanOf({ asOf, visibilityMs }: Taken, run: MessageRun, index: number): Loan {
     const { attempt, token: term, firstAt, isOvertaken } = run
-    const [{ feed }, until] = [this.#queue.log, asOf + visibilityMs]
+    const { feed } = this.#queue.log
+    const until = asOf + visibilityMs
     return { feed, index, attempt, term, firstAt, isOvertaken, until, isSettled: false, owner: undefined }
   }
 }

@@ -119,7 +119,9 @@ export class LogWriter implements RecordWriter {
   }
 
   #onCommitted(write: Write, offset: number): void {
-    const [logs, { topic }, { confirm, timeoutMs }] = [this.#logs, this.#log as QueueLog, write.sink]
+    const logs = this.#logs
+    const { topic } = this.#log as QueueLog
+    const { confirm, timeoutMs } = write.sink
     const copies = logs.votersOf(topic).length >> 1
     // A sole voter commits only what a witness has too.
     if (confirm === 'auto') this.#onDone(write, offset, Math.max(copies, logs.copies.least >> 1))

@@ -266,7 +266,10 @@ export class QueueIndex<Note> {
   #advance(lane: Lane): void {
     while (lane.at < lane.offsets.length && this.laneOf(lane.offsets[lane.at] as number) !== lane) lane.at++
     if (lane.at === lane.offsets.length) this.#lanes.delete(lane.key)
-    else if (2 * lane.at > lane.offsets.length) [lane.offsets, lane.at] = [lane.offsets.slice(lane.at), 0]
+    else if (2 * lane.at > lane.offsets.length) {
+      lane.offsets = lane.offsets.slice(lane.at)
+      lane.at = 0
+    }
     for (const selection of this.selections) {
       const first = this.firstIn(lane, selection)
       if (first !== undefined && this.isOffered(selection, first)) this.offer(selection, first)

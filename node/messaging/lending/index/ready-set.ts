@@ -39,7 +39,8 @@ export class ReadySet {
   /** Removes the next message, and returns its offset. Unless `isStrict`, some turns go to the oldest priority. */
   take(isStrict: boolean): number | undefined {
     const isByAge = !isStrict && (this.#taken + 1) % limits.queueFairEvery === 0
-    let [best, bestPlace]: [Level | undefined, number] = [undefined, Number.POSITIVE_INFINITY]
+    let best: Level | undefined
+    let bestPlace = Number.POSITIVE_INFINITY
     for (const level of this.#levels) {
       const place = this.#firstOf(level)
       if (place >= bestPlace) continue

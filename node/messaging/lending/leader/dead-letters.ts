@@ -76,10 +76,8 @@ export class DeadLetters {
     const { state, queue, host, events } = this.#leader
     const note = state.index.noteOf(offset)
     if (note === undefined) return
-    const [reason, delivery] = [
-      note.state as DeadReason,
-      { feed: batch.head.feed, index: batch.head.fields.firstIndex + at },
-    ]
+    const reason = note.state as DeadReason
+    const delivery = { feed: batch.head.feed, index: batch.head.fields.firstIndex + at }
     await moveToDeadLetters(
       { batch, at, delivery },
       {

@@ -174,7 +174,8 @@ export class Dispatcher {
     const isHurried = waitMs <= 0
     const hurry = () => leader.act(() => this.hurry(holder, number))
     const timer = isHurried ? undefined : leader.logs.steady.after(Math.min(waitMs, limits.queuePollMs), hurry)
-    const [result, end] = [Promise.withResolvers<Messages & { isReady?: boolean }>(), leader.committedEnd]
+    const result = Promise.withResolvers<Messages & { isReady?: boolean }>()
+    const end = leader.committedEnd
     leader.selections.decline(request)
     const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, selection: undefined, followers: undefined }
     this.#waiting.set(holder, { request, consumer, end, turn: this.nextTurn(), result, timer, isHurried, ...taken })

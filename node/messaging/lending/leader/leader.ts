@@ -50,7 +50,8 @@ import { Selections } from './selections.ts'
 import { Sends } from './sends.ts'
 
 /** How long acknowledgements wait for the consumer's next request, and the precision of delays. Both are guesses. */
-const [patienceMs, wakeMsMin] = [10, 20]
+const patienceMs = 10
+const wakeMsMin = 20
 const purgesKept = 10
 const leaderErrors = [...sharingErrors, ...operatingErrors]
 
@@ -241,7 +242,8 @@ export class QueueLeader {
     const { store } = this.state
     this.#lingering++
     const saving = store.saved(true)
-    const [{ steady }, save] = [this.logs, () => store.save()]
+    const { steady } = this.logs
+    const save = () => store.save()
     const timer = lingers ? afterLinger(steady, save) : steady.after(patienceMs, save)
     try {
       await saving
@@ -383,7 +385,8 @@ export class QueueLeader {
   /** Reads the expiry of each indexed message again. A message cannot expire until it has been read. */
   async #readExpiries(): Promise<void> {
     const { state, logs, partition } = this
-    const [since, end] = [this.#retainedSince, partition.end]
+    const since = this.#retainedSince
+    const end = partition.end
     let next = 0
     const read = async () => {
       const { committedEnd } = this

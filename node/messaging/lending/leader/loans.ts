@@ -67,8 +67,10 @@ export class Loans {
     const before = this.#state.index.noteOf(offset) ?? undelivered
     const isFree = this.#state.index.standingOf(offset) === 'ready' && before.state !== 'lent'
     if (!partition.invariants.check(isFree, 'loan: only a ready message without a holder is lent')) return undefined
-    if (before.attempt >= this.#receivesMax(defaults ?? before.defaults))
-      return void this.giveUp(offset, 'max-receives')
+    if (before.attempt >= this.#receivesMax(defaults ?? before.defaults)) {
+      this.giveUp(offset, 'max-receives')
+      return undefined
+    }
     const attempt = before.attempt + 1
     const firstAt = before.firstAt || now
     const until = now + settings.visibilityMs
@@ -95,7 +97,10 @@ export class Loans {
     // A consumer cannot know about a purge, so it may settle a purged message.
     if (standing === undefined && (verb === 'finish' || offset < purgedEnd)) return undefined
     if (standing === undefined) return (lastTokens.get(offset) ?? token) === token ? 'settled' : 'expired'
-    if (verb === 'finish') return void this.#state.finish(offset)
+    if (verb === 'finish') {
+      this.#state.finish(offset)
+      return undefined
+    }
     if (note?.token !== token) return 'expired'
     if (note.commit !== undefined) return verb === 'extend' ? undefined : 'settled'
     if (standing === 'dying') return note.state === verb ? undefined : 'expired'

@@ -59,7 +59,8 @@ export class Mirror {
     const wait = { confirm: 'auto', timeoutMs: limits.confirmTimeoutMs, needsTopic: true } as const
     while (this.needed < this.#leader.committedEnd) {
       const writes: Promise<unknown>[] = []
-      let [end, bytes] = [this.#leader.committedEnd, 0]
+      let end = this.#leader.committedEnd
+      let bytes = 0
       await logReader.scan(Math.max(this.needed, partition.start), end, (offset, { head, records }, at) => {
         // A message that came from the topic may still be there.
         const original = originalOf(records, at)

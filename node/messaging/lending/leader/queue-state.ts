@@ -184,7 +184,8 @@ export class QueueState implements Attachment {
   }
 
   #encode(first: number): Uint8Array {
-    const [all, numbers] = [this.index.notesFrom(first), new Map<Note, number>()]
+    const all = this.index.notesFrom(first)
+    const numbers = new Map<Note, number>()
     const runs: StoredPage['runs'] = []
     for (let at = 0, end = 1; at < all.length; at = end++) {
       const note = all[at]

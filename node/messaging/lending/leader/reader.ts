@@ -56,8 +56,11 @@ export class Reader {
 
   /** Encodes as many of the messages as fit into one response. */
   async pack(wanted: Iterable<number>, noteOf?: NoteOf): Promise<Packed> {
-    const [body, offsets, runs] = [new BodyBuilder(), new Set<number>(), [] as MessageRun[]]
-    let [bytes, lastNote]: [number, Note | undefined] = [0, undefined]
+    const body = new BodyBuilder()
+    const offsets = new Set<number>()
+    const runs: MessageRun[] = []
+    let bytes = 0
+    let lastNote: Note | undefined
     await this.each(wanted, this.#leader.committedEnd, (offset, { records, head }, at) => {
       const record = records.encoded(at)
       const note = noteOf?.(offset)

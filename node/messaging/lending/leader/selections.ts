@@ -47,7 +47,8 @@ export class Selections {
 
   #searchOf({ where, declined: wish }: Wish): Search {
     return getOrAdd(this.#searches, `${wish?.id} ${where}`, () => {
-      const [matches, declined] = [new OffsetSet(), new OffsetSet()]
+      const matches = new OffsetSet()
+      const declined = new OffsetSet()
       const selection = this.#leader.state.index.select((offset) => matches.has(offset) && !declined.has(offset))
       return { selector: checkWhere(where), matches, declined, selection, isReading: false, usedAt: 0 }
     })

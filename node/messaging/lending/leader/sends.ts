@@ -57,7 +57,8 @@ export class Sends implements Screen {
   }: Append['items'][number]): number | 'full' | undefined {
     const { state, now } = this.#leader
     const attributes = attributesIn(headers)
-    const [id, lane] = [this.idOf(key, attributes), this.#laneOf(key, attributes)]
+    const id = this.idOf(key, attributes)
+    const lane = this.#laneOf(key, attributes)
     const original = id === undefined ? undefined : this.ids.find(id, now)
     if (original !== undefined) return original
     if (state.index.size >= limits.queueIndexedMax) return 'full'
@@ -76,7 +77,8 @@ export class Sends implements Screen {
     const { key, value, headers = noHeaders } = record
     const attributes = attributesIn(headers)
     const { priority = limits.queuePriority, tenant, notBefore = 0, dedupId } = attributes
-    const [id, original] = [this.idOf(key, attributes), originalIn(headers)]
+    const id = this.idOf(key, attributes)
+    const original = originalIn(headers)
     // An outage can delay the peer that finishes a commit, so each new leader starts the window of such an id again.
     const sentAt = dedupId?.startsWith(commitDedupPrefix) ? now : (original?.time ?? time)
     if (id !== undefined && offset >= state.purgedEnd && now - sentAt < limits.queueDedupMs)
