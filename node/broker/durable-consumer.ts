@@ -32,6 +32,8 @@ export class DurableConsumer implements Consumer {
   readonly #change = new Wakeup()
   /** Names the messages that this consumer has declined under its user's present permissions. */
   #declinedId: string | undefined
+  /** The record that waits for room in the sink. */
+  #waiting: DeliveredRecord<Uint8Array> | undefined
   #isClosed = false
 
   constructor({ queue, seat, credit, where, sink }: DurableConsumerParts, parts: BrokerParts) {
@@ -68,6 +70,9 @@ export class DurableConsumer implements Consumer {
     this.#isClosed = true
     this.#credit.close()
     this.#change.wake()
+    // The leader must have this record back when the client opens its next consumer, or later records would pass it.
+    this.#waiting?.returnUnused()
+    this.#waiting = undefined
     this.#records.end()
     const leaving = this.#leave()
     return this.#records.left?.then(() => leaving) ?? leaving
@@ -97,7 +102,8 @@ export class DurableConsumer implements Consumer {
     const { done, value } = await records.next()
     for (let record = value; record !== undefined; record = records.nextReady()) {
       const mustWait = !this.#sink.hasRoom()
-      if (mustWait) await this.#awaitRoom()
+      if (mustWait) await this.#awaitRoom(record)
+      if (mustWait && this.#isClosed) break
       // A record that timed out during the wait has gone to another consumer.
       const isLost = mustWait && !record.isHeld()
       if (this.#sink.mayRead?.(record.headers) === false) this.#decline(record)
@@ -120,8 +126,11 @@ export class DurableConsumer implements Consumer {
     this.#records.decline(record, this.#declinedId)
   }
 
-  async #awaitRoom(): Promise<void> {
+  async #awaitRoom(record: DeliveredRecord<Uint8Array>): Promise<void> {
+    if (this.#isClosed) return record.returnUnused()
+    this.#waiting = record
     while (!this.#sink.hasRoom() && this.#left === undefined && !this.#records.isOverLimit) await this.#change.next()
+    this.#waiting = undefined
   }
 
   #onEnded(isDraining: boolean): void {

@@ -495,6 +495,8 @@ class RunningPeer implements Peer {
     await Promise.race([logs.queues.flushed(), late.promise])
     await this.#running.membership.handover.drain(late.promise)
     await Promise.race([handingOver, late.promise])
+    // A send or a dead letter may have created a log meanwhile.
+    await Promise.race([logs.replicas.handOver(timeoutMs).catch(onFailed), late.promise])
     timer.cancel()
   }
 

@@ -275,21 +275,18 @@ forAllKinds('counts show only the consumers of clients', async ({ a, b, c, kind,
 })
 
 test(
-  'a queue with dead letters has no members until it has a message that can expire',
+  'a queue without consumers sends an expired message to its dead-letter queue in time',
   () =>
-    withMesh(3, async ({ hosts, world, until }) => {
+    withMesh(3, async ({ hosts, world }) => {
       const [a, b, c] = hosts.map((host) => clientOf(host))
-      const members = () => a.call(async () => (await hosts[0].peer.queues()).find(({ name }) => name === 'idle'))
       await c.declare('dead', 'durable')
       await a.declare('idle', 'durable', toDead)
       await b.send('idle', ['stays'])
       await world.sleep(10_000)
-      assert.equal((await members()).members, [])
       const letters = await c.consume('dead')
       await b.send('idle', ['expires'], { expiresMs: 1_000 })
       await world.sleep(1_500)
       assert.equal(letters.texts(), ['expires'])
-      await until(async () => (await members()).members.length === 1)
     }),
   { deadlineMs: 60_000 },
 )

@@ -5,6 +5,8 @@ import { suite } from '../helper/suite.ts'
 import { clientOf, numbers, textOf } from './client.ts'
 
 const test = suite('broker')
+/** Opening takes one round trip. The loan, the acknowledgement and closing take two each, because each is committed. */
+const roundTripMs = 35
 
 function receiveOne(client) {
   return client.withQueue('jobs', async (queue) => {
@@ -32,13 +34,13 @@ function withJobs(story) {
   })
 }
 
-test('a peer does not join the group again for each consumer, and leaves it after the last', () =>
+test('a consumer for one message takes eight round trips at most, and the last one leaves no member', () =>
   withJobs(async ({ clients: [, client], hosts, world }) => {
     const received = [await receiveOne(client), await receiveOne(client)]
     const begun = world.time.elapsed()
     while (received.length < 30) received.push(await receiveOne(client))
     assert.equal(received, numbers(30))
-    assert.ok(world.time.elapsed() - begun < 28 * 80, `it took ${world.time.elapsed() - begun} ms`)
+    assert.ok(world.time.elapsed() - begun < 28 * 8 * roundTripMs, `it took ${world.time.elapsed() - begun} ms`)
     await world.sleep(3_000)
     assert.equal((await client.call(() => hosts[1].peer.queues()))[0].members, [])
   }))

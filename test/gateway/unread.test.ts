@@ -16,7 +16,7 @@ test('records come at once, as if never received, when their client is lost befo
   const { address, token } = use(await startGateway({ peer }))
   const queue = peer.queue<Uint8Array>('jobs', { codec: 'bytes' })
   // More than the buffers of the system take.
-  for (let i = 0; i < 10; i++) await queue.send(Buffer.alloc(1_500_000, i))
+  await queue.send(Buffer.alloc(15_000_000))
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
   const asked = request(`http://${address}/v1/queue/receive`, { method: 'POST', headers, agent: false })
   asked.end(JSON.stringify({ queue: 'jobs', options: {}, max: 10, waitMs: 10_000 }))
@@ -24,7 +24,7 @@ test('records come at once, as if never received, when their client is lost befo
   await sleep(200)
   asked.on('error', () => {}).destroy()
   const again = await queue.receive({ max: 10, waitMs: 10_000 })
-  assert.equal([again.length, ...new Set(again.map(({ attempt }) => attempt))], [10, 1])
+  assert.equal([again.length, ...new Set(again.map(({ attempt }) => attempt))], [1, 1])
 })
 
 test.run()

@@ -68,6 +68,10 @@ export class OutgoingLink extends Link implements JmsSink {
     else subscription.drained().then(finish, (error) => this.fail(error))
   }
 
+  get countsOnlyFailures(): boolean {
+    return true
+  }
+
   hasRoom(): boolean {
     return this.#canSend && this.#retained?.hasRoom !== false
   }

@@ -38,7 +38,6 @@ import type {
   TopicName,
   TopicSettings,
 } from '../../base/types.ts'
-import { hasWildcard } from '../../base/wire/topic.ts'
 import type { Broker as LocalBroker } from '../../broker/broker.ts'
 import type { LogChange, LogKeeping } from '../../messaging/log/access/settings.ts'
 import type { InternalReadOptions } from '../../messaging/log-api/log.ts'

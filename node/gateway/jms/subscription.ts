@@ -94,7 +94,10 @@ export class Subscription implements JmsSubscription {
       destination,
       originalDestination,
       streamOffset: record.streamOffset,
-      attempt: holdings.parts.redeliveries.attemptOf(record, record.isOvertaken ? 2 : attempt),
+      attempt: holdings.parts.redeliveries.attemptOf(
+        record,
+        record.isOvertaken && !sink.countsOnlyFailures ? 2 : attempt,
+      ),
       isFirstOfGroup: destination.kind === 'queue' && this.#startsGroup(destination.name, message),
       held: holdings.hold(record, key, this.#onSettled),
     })

@@ -88,6 +88,8 @@ export interface JmsDelivery {
 }
 
 export interface JmsSink {
+  /** Set if `attempt` must count only failed deliveries. Otherwise a message that has lost its place has at least 2. */
+  readonly countsOnlyFailures?: boolean
   /**
    * Whether the client accepts a message now. Call `JmsSubscription.resume` when the result becomes true. The
    * subscription checks the credit, the outbox and the connection's budget itself.

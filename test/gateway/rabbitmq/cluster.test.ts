@@ -82,8 +82,8 @@ test(
       (await get('/queues/%2F/brief/bindings')).map(({ source }) => source),
       ['', 'amq.fanout'],
     )
-    assert.is((await get('/queues/%2F/log')).consumer_details[0].channel_details.node, b.peer.id)
-    const { leader, members, online } = await get('/queues/%2F/log')
+    assert.is((await get('/queues/%2F/native')).consumer_details[0].channel_details.node, b.peer.id)
+    const { leader, members, online } = await get('/queues/%2F/native')
     assert.equal([members.length, online, members.includes(leader)], [3, members, true])
     for (const { recv_oct, send_oct } of await get('/connections')) assert.ok(recv_oct > 200 && send_oct > 200)
     assert.equal(
@@ -94,7 +94,7 @@ test(
     assert.is((await get('/health/checks/port-listener/1')).status, 'failed')
     await until(async () => {
       await send(sender, '', 'log', '4')
-      return (await get('/queues/%2F/log')).message_stats.publish_details.rate > 0
+      return (await get('/queues/%2F/native')).message_stats.publish_details.rate > 0
     }, 20_000)
 
     const many = Math.ceil((3 * limits.inventoryPageBytes) / 300)
