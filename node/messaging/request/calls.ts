@@ -21,9 +21,9 @@ const call = z.object({
   data: bytes,
 })
 
-/** After `running`, the caller asks again. After `declined` and `busy`, it tries another responder. */
+/** After `running`, the caller asks again. After the last three, it tries another responder. */
 const reply = z.object({
-  outcome: z.enum(['answered', 'failed', 'running', 'declined', 'busy']),
+  outcome: z.enum(['answered', 'failed', 'running', 'declined', 'busy', 'abandoned']),
   reason: z.string().optional(),
   data: bytes,
 })

@@ -184,9 +184,10 @@ export class Requests {
       if (outcome === 'answered') return data
       if (outcome === 'failed')
         throw new GrapevineError('RequestFailed', `${topic}: ${reason}`, { topic, by: peer, reason })
+      if (outcome === 'declined' || outcome === 'busy') continue
       // The handler may have run, so from now on only the timeout ends the request.
-      wasAnnounced ||= reply === undefined
-      if (reply === undefined) attempt++
+      wasAnnounced = true
+      attempt++
     }
   }
 

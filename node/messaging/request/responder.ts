@@ -142,7 +142,7 @@ async function replyTo(
     return { outcome: 'answered', data: new Uint8Array(value) }
   } catch (error) {
     // A handler that fails because its peer closes has not judged the request, so another responder gets it.
-    if (isError(error, 'PeerClosed') && hasEnded()) return { outcome: 'declined' }
+    if (isError(error, 'PeerClosed') && hasEnded()) return { outcome: 'abandoned' }
     return { outcome: 'failed', reason: reasonOf(error) }
   }
 }
