@@ -8,7 +8,7 @@ import { awaitedElsewhere } from '../base/tasks.ts'
 import type { TopicName } from '../base/types.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
 import { parseValue } from '../cluster/registry/kind.ts'
-import { deadLetterRouteOf, type Rules } from '../messaging/queue/rules.ts'
+import { deadLetterRouteOf, type Rules } from '../messaging/lending/rules.ts'
 import type { TemporaryQueue } from '../messaging/queue/temporary/queue.ts'
 import type { TemporaryOptions } from '../messaging/queue/temporary/queues.ts'
 import type { SharedQueue } from '../messaging/queue/temporary/shared-queue.ts'
@@ -19,7 +19,7 @@ import { anybody } from './permissions.ts'
 import { BrokerQueue } from './queue.ts'
 import { TemporaryQueueEngine } from './temporary-queue.ts'
 
-export { changedRetention } from '../messaging/queue/retention.ts'
+export { changedRetention } from '../messaging/lending/retention.ts'
 export type { Rules }
 
 export interface Declaration {

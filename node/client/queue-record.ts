@@ -2,7 +2,7 @@
 import type { Settling } from '../base/types.ts'
 import { checkExtension } from '../base/validate.ts'
 import type { BrokerRecord } from '../gateway/http/broker.ts'
-import { checkNackOptions } from '../messaging/group/settings.ts'
+import { checkNackOptions } from '../messaging/lending/settings.ts'
 import { type Fields, RemoteMessage } from './message.ts'
 import { runTask } from './tasks.ts'
 

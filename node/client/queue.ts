@@ -32,10 +32,10 @@ import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
 import { receivedHead, usualReceipt } from '../gateway/http/delivery-frame.ts'
 import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
-import { queueGroup } from '../messaging/group/settings.ts'
 import { notReceived } from '../messaging/lending/client/delivery.ts'
+import { headersOf, headersToResend, noDelay } from '../messaging/lending/headers.ts'
+import { queueGroup } from '../messaging/lending/settings.ts'
 import { checkPush } from '../messaging/push/settings.ts'
-import { headersOf, headersToResend, noDelay } from '../messaging/queue/headers.ts'
 import { browseMax, type QueuePart } from '../messaging/queue/queue.ts'
 import {
   checkIds,

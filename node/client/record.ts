@@ -2,8 +2,8 @@
 import { GrapevineError } from '../base/errors.ts'
 import { checkExtension } from '../base/validate.ts'
 import type { BrokerRecord } from '../gateway/http/broker.ts'
-import { checkNackOptions } from '../messaging/group/settings.ts'
 import { leaseLost } from '../messaging/lending/lease-lost.ts'
+import { checkNackOptions } from '../messaging/lending/settings.ts'
 import { type Fields, RemoteMessage } from './message.ts'
 import { runTask } from './tasks.ts'
 

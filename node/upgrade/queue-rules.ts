@@ -7,8 +7,8 @@ import { operatingErrors } from '../base/tasks.ts'
 import type { TopicName } from '../base/types.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import type { View } from '../cluster/registry/view.ts'
+import { type RuleDeriver, type Rules, type RulesReader, storedRules } from '../messaging/lending/rules.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
-import { type RuleDeriver, type Rules, type RulesReader, storedRules } from '../messaging/queue/rules.ts'
 
 export interface QueueRuleUpgradeOptions {
   registry: QueueRegistry

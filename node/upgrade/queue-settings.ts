@@ -10,8 +10,8 @@ import { forwardingQueue } from '../base/wire/namespace.ts'
 import type { Entry } from '../cluster/registry/entry.ts'
 import { parseValue } from '../cluster/registry/kind.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
-import type { Rules } from '../messaging/queue/rules.ts'
-import { deadLetterRouteOf, noRules, storedRules } from '../messaging/queue/rules.ts'
+import type { Rules } from '../messaging/lending/rules.ts'
+import { deadLetterRouteOf, noRules, storedRules } from '../messaging/lending/rules.ts'
 import type { StoredSettings } from './control-messages.ts'
 
 const entries = ['rules', 'options', 'paused']

@@ -88,7 +88,7 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   },
   {
     name: 'drop-expired-messages-without-a-dead-letter',
-    file: 'node/messaging/queue/rules.ts',
+    file: 'node/messaging/lending/rules.ts',
     find: 'keepDropped: true,',
     replace: 'keepDropped: false,',
     why: 'expired and surplus messages do not reach the dead-letter exchange',

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const queueMutants: Mutant[] = [
   {
     name: 'deliver-before-its-time',
-    file: 'node/messaging/queue/headers.ts',
+    file: 'node/messaging/lending/headers.ts',
     find: '    ...(from !== undefined && { notBefore: from }),\n',
     replace: '',
     breaks: 'G7',
@@ -12,7 +12,7 @@ export const queueMutants: Mutant[] = [
   },
   {
     name: 'deliver-what-expired',
-    file: 'node/messaging/queue/headers.ts',
+    file: 'node/messaging/lending/headers.ts',
     find: '{ expires: until }',
     replace: '{ expires: until + 1_000_000 }',
     breaks: 'G7',

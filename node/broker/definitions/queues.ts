@@ -5,9 +5,9 @@ import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types.ts'
 import { NamePattern } from '../../base/wire/name-pattern.ts'
 import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
+import { changedRetention } from '../../messaging/lending/retention.ts'
+import { deadLetterRouteOf, type Rules, storedRules } from '../../messaging/lending/rules.ts'
 import { policyTargets, storedPolicy } from '../../messaging/queue/policies.ts'
-import { changedRetention } from '../../messaging/queue/retention.ts'
-import { deadLetterRouteOf, type Rules, storedRules } from '../../messaging/queue/rules.ts'
 import {
   conflict,
   type DefinitionParts,

@@ -160,7 +160,7 @@ export class Joining {
     if (expectPeers > 1) return { present: alike, size: expectPeers }
     if (resolved > 0) return { present: alike, size: resolved + others.length - 1 }
     const reached = others.filter(({ state }) => state === 'friend').length
-    // A peer in memory has forgotten its cluster at each start, so it cannot outvote an absent peer that may have a disk.
+    // A peer in memory has forgotten its cluster at each start, so it cannot outvote an absent disk.
     const voting = reached < others.length ? alike - 1 : presence.size
     return { present: 1 + Math.min(reached, voting), size: 1 + others.length }
   }

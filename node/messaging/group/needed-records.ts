@@ -1,6 +1,7 @@
 /**
  * Finds the oldest record of a topic that one of its groups or durable subscriptions has not acknowledged. A group's
- * leader and the subscriptions' control topic say so, also while no consumer runs. See docs/internals/topics.md, "Retention".
+ * leader and the subscriptions' control topic say so, also while no consumer runs.
+ * See docs/internals/topics.md, "Retention".
  */
 
 import { limits } from '../../base/limits.ts'

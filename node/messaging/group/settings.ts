@@ -7,12 +7,10 @@ import { checkWhere } from '../../base/message/where.ts'
 import type { TopicName } from '../../base/types/common.ts'
 import type { GroupOptions, GroupPosition, GroupSettings, GroupType } from '../../base/types/group.ts'
 import type { QueueRulesChange } from '../../base/types/queue.ts'
-import { checkObject, checkOptions, invalidOption } from '../../base/validate.ts'
+import { checkOptions, invalidOption } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
-import { groupNameMax, hasWildcard, parseTopic } from '../../base/wire/topic.ts'
-
-/** Stands for the group in the places that name a queue's messages, such as dead letters and errors. */
-export const queueGroup = '_queue'
+import { groupNameMax } from '../../base/wire/topic.ts'
+import { checkDeadLetter } from '../lending/settings.ts'
 
 export const groupTypes = ['shared', 'key-shared', 'exclusive', 'failover'] as const
 
@@ -62,45 +60,10 @@ export function checkGroupOptions(topic: TopicName, name: string, options: Group
   return { type, where: checkWhere(where) && where, asked: Object.fromEntries(given), from }
 }
 
-/** Whether a group delivers all records in order. */
-export function isOrdered({ type }: Pick<GroupSettings, 'type'>): boolean {
-  return type === 'exclusive' || type === 'failover'
-}
-
-export function receivesMaxOf({ maxReceives }: Pick<GroupSettings, 'maxReceives'>): number {
-  return maxReceives === 0 ? Number.POSITIVE_INFINITY : maxReceives
-}
-
 /** Validates a position. A Date is copied, because the caller may modify it later. */
 export function checkPosition(given: GroupPosition): GroupPosition {
   const { to } = checkOptions(z.strictObject({ to: position.describe(positionText) }), { to: given })
   return to instanceof Date ? new Date(to) : to
-}
-
-export function checkDeadLetter(topic: TopicName, asked: string | undefined): TopicName {
-  // If `topic` is a wildcard pattern, skip `parseTopic`, which would reject the wildcard. Each topic that matches the
-  // pattern gets its own dead-letter topic.
-  if (asked === undefined && hasWildcard(topic)) return `${topic}.dead` as TopicName
-  const deadLetter = parseTopic(asked ?? `${topic}.dead`)
-  if (deadLetter !== topic) return deadLetter
-  throw invalidOption(
-    'deadLetter',
-    'is the topic itself, so dead letters would be redelivered for ever: choose another topic',
-  )
-}
-
-const nackShape = z.strictObject({
-  delayMs: z
-    .number()
-    .min(0)
-    .max(limits.groupExtendMsMax)
-    .default(0)
-    .describe(`takes milliseconds from 0 to ${limits.groupExtendMsMax} (12 hours)`),
-})
-
-export function checkNackOptions(options: { delayMs?: number | undefined }): { delayMs: number } {
-  checkObject('options', options)
-  return checkOptions(nackShape, options)
 }
 
 /** Throws `GroupConflict` if the group has another `type` or `where` than the caller has given. */

@@ -4,10 +4,10 @@ import type { FeedId, TopicName } from '../../base/types/common.ts'
 import type { DeadReason, GroupSettings } from '../../base/types/group.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
-import type { Rules } from '../queue/rules.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
 import type { GroupEntry, QueueLog } from './catalog.ts'
 import type { Start } from './feeder/start.ts'
+import type { Rules } from './rules.ts'
 
 export interface QueueHost {
   /** This peer's size limit for the unacknowledged messages of one queue. */
@@ -37,7 +37,7 @@ export interface QueueHost {
   hasDurableReaders(name: TopicName): boolean
 }
 
-/** Tells a leader what happened to a topic's records before its queue or group had a log. See `node/upgrade`. */
+/** Tells a leader what happened to records before its queue or group had a log. See `node/upgrade`. */
 export interface Importer {
   /** Resolves with undefined if nothing is stored. Rejects with `ReadTimeout` while the stored state is out of reach. */
   progressOf(log: QueueLog, isFirst: boolean): Promise<ImportedProgress | undefined>

@@ -2,8 +2,8 @@
 
 import { GrapevineError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/types.ts'
-import { queueGroup } from '../group/settings.ts'
 import type { DeliveryId } from './client/delivery.ts'
+import { queueGroup } from './settings.ts'
 
 const sentences = {
   settled: 'was already acknowledged or rejected: each delivery can be settled only once',

@@ -225,7 +225,7 @@ export class LogQueues {
     if (this.#host.subscribed().has(log.name)) this.#announceReader(log.name)
   }
 
-  /** Call this when a topic, queue or group was deleted. The leader deletes the log too, in case that peer has failed. */
+  /** Call this after a deletion of this name. The leader deletes the log too, in case the deleting peer has failed. */
   onDeleted(name: TopicName, isOwn: boolean): void {
     for (const log of this.catalog.under(name)) {
       if (!this.catalog.isDeleted(log)) continue

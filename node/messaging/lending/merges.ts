@@ -6,7 +6,6 @@
 
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
-import { queueGroup } from '../group/settings.ts'
 import { appendAgain, recordsFrom } from '../log/access/salvage.ts'
 import type { LogContext } from '../log/context.ts'
 import type { Replica } from '../log/contract.ts'
@@ -14,6 +13,7 @@ import { committedProgress } from '../log-progress/progress-store.ts'
 import { widenCall } from './calls.ts'
 import type { QueueLog, QueueLogs } from './catalog.ts'
 import { endOf, References } from './feeder/references.ts'
+import { queueGroup } from './settings.ts'
 
 export class Merges {
   readonly #logs: LogContext

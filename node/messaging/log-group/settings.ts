@@ -6,7 +6,8 @@ import type { LogGroupOptions, StartPosition, TopicName } from '../../base/types
 import { checkOptions, invalidOption } from '../../base/validate.ts'
 import { shown } from '../../base/wire/given.ts'
 import { groupNameMax } from '../../base/wire/topic.ts'
-import { checkDeadLetter, leaseShape, receivesShape } from '../group/settings.ts'
+import { leaseShape, receivesShape } from '../group/settings.ts'
+import { checkDeadLetter } from '../lending/settings.ts'
 import { sharePrefix } from '../log-progress/members.ts'
 
 const position = z.union([z.enum(['earliest', 'latest']), z.date()])

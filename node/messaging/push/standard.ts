@@ -9,7 +9,7 @@ import type { Random } from '../../base/ports.ts'
 import type { Headers } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
-import { backoffMsOf, type Rules } from '../queue/rules.ts'
+import { backoffMsOf, type Rules } from '../lending/rules.ts'
 import { keyOf } from './settings.ts'
 
 export interface Attempt extends Content {

@@ -10,9 +10,9 @@ import type { Entry } from '../../cluster/registry/entry.ts'
 import { parseValue } from '../../cluster/registry/kind.ts'
 import type { QueueRegistry, TopicKind } from '../../cluster/registry/queues.ts'
 import type { GroupEntry, QueueKind, QueueLog } from '../lending/catalog.ts'
+import type { Rules } from '../lending/rules.ts'
+import { storedRules } from '../lending/rules.ts'
 import type { RuleKeepingOptions } from './rule-keeping.ts'
-import type { Rules } from './rules.ts'
-import { storedRules } from './rules.ts'
 
 export interface CatalogOptions extends Pick<RuleKeepingOptions, 'policies' | 'logEngine' | 'stored'> {
   registry: QueueRegistry

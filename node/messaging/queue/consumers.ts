@@ -4,8 +4,8 @@ import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types/common.ts'
 import type { Seat } from '../lending/client/delivery.ts'
 import { inUse } from '../lending/client/take.ts'
+import type { Rules } from '../lending/rules.ts'
 import type { RuleKeepingOptions } from './rule-keeping.ts'
-import type { Rules } from './rules.ts'
 import type { Usage } from './usage.ts'
 
 export interface QueueSeat extends Seat {

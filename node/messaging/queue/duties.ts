@@ -4,8 +4,8 @@ import type { Clock, Timer } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Members } from '../../cluster/members/members.ts'
+import { deadLetterRouteOf, type Rules } from '../lending/rules.ts'
 import type { Catalog } from './catalog.ts'
-import { deadLetterRouteOf, type Rules } from './rules.ts'
 import type { Usage } from './usage.ts'
 
 export interface DutiesOptions {

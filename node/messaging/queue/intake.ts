@@ -2,14 +2,15 @@
  * Applies the rules of a durable queue to each incoming message, whether it comes from `queue.send`, an exchange, a
  * gateway or dead-lettering. Temporary queues apply their own rules. See docs/internals/queues.md.
  */
-import { GrapevineError } from '../../base/errors.ts'
+
 import { retainedText, sendHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { DeadReason, Headers, TopicName } from '../../base/types.ts'
+import { headersOf, noDelay } from '../lending/headers.ts'
+import { applyRules, hasNoRoom, isImmediate, isRefusing, noRules, type Rules, type Wishes } from '../lending/rules.ts'
+import { tooLong } from '../lending/settings.ts'
 import type { LengthLimit } from '../topic/sender.ts'
 import type { Catalog } from './catalog.ts'
-import { headersOf, noDelay } from './headers.ts'
-import { applyRules, hasNoRoom, isImmediate, isRefusing, noRules, type Rules, type Wishes } from './rules.ts'
 
 export interface Letter {
   readonly value: Uint8Array
@@ -151,9 +152,4 @@ export class Intake {
 /** The leader checks the length as it appends. It cannot dead-letter a refused message, or apply a limit of 0. */
 function isLeftToLeader(rules: Rules): boolean {
   return rules.overflow !== 'reject-publish-dlx' && !hasNoRoom(rules)
-}
-
-export function tooLong(queue: TopicName): GrapevineError<'QueueTooLong'> {
-  const sentence = `queue ${queue} has reached its length limit or the peer's size limit: send again after consumers have received some messages`
-  return new GrapevineError('QueueTooLong', sentence, { queue })
 }

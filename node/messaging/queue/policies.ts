@@ -10,7 +10,7 @@ import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import { type EntryKind, invalidValue, parseValue } from '../../cluster/registry/kind.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
-import { deadLetterRouteOf, type Rules, storedRules } from './rules.ts'
+import { deadLetterRouteOf, type Rules, storedRules } from '../lending/rules.ts'
 
 export const policyTargets = ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'] as const
 export type PolicyTarget = 'classic_queues' | 'quorum_queues' | 'streams' | 'exchanges'

@@ -9,11 +9,11 @@ import { deadLetterHeaders, recipientHeader } from '../../base/message/headers.t
 import type { FeedId, Headers, ReceiveOptions, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { isLogFeed, isOwn, isTopicName } from '../../base/wire/topic.ts'
-import { queueGroup } from '../group/settings.ts'
 import type { DeliveredRecord } from '../lending/client/delivered-record.ts'
 import type { LogQueue } from '../lending/client/queue.ts'
+import { headersBeforeDeath, headersWithoutTimes } from '../lending/headers.ts'
+import { queueGroup } from '../lending/settings.ts'
 import type { Sender } from '../topic/sender.ts'
-import { headersBeforeDeath, headersWithoutTimes } from './headers.ts'
 
 /** The maximum number of dead letters that a redrive receives at a time. */
 const redriveMax = 100

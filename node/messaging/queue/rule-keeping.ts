@@ -1,6 +1,6 @@
 /**
  * Wires together the parts that enforce the rules of durable queues outside their leaders:
- * - rules.ts defines the rules, and catalog.ts stores them.
+ * - ../lending/rules.ts defines the rules, and catalog.ts stores them.
  * - intake.ts applies the rules to each incoming message.
  * - usage.ts tracks the use of each queue across all peers, and consumers.ts registers consumers there.
  * - duties.ts deletes unused queues, even if no client is connected.
@@ -19,6 +19,7 @@ import { type QueueRegistry, queueSettingOf } from '../../cluster/registry/queue
 import { deletedQueueOf } from '../../cluster/registry/topics.ts'
 import type { View } from '../../cluster/registry/view.ts'
 import type { LogQueues } from '../lending/log-queues.ts'
+import type { RuleDeriver } from '../lending/rules.ts'
 import type { StoredQueues } from './catalog.ts'
 import { Catalog } from './catalog.ts'
 import { Consumers } from './consumers.ts'
@@ -27,7 +28,6 @@ import type { IntakeOptions } from './intake.ts'
 import { Intake } from './intake.ts'
 import type { Policies, Policy } from './policies.ts'
 import type { Queues } from './queues.ts'
-import type { RuleDeriver } from './rules.ts'
 import { Usage } from './usage.ts'
 
 export interface RuleKeepingOptions {

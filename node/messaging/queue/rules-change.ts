@@ -9,9 +9,9 @@ import type { TopicName } from '../../base/types/common.ts'
 import type { QueueRules, QueueRulesChange } from '../../base/types/queue.ts'
 import { checkObject, checkOptions, invalidOption } from '../../base/validate.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
-import { checkDeadLetter } from '../group/settings.ts'
-import type { Rules } from './rules.ts'
-import { deadLetterRouteOf, isRefusing, storedRules } from './rules.ts'
+import type { Rules } from '../lending/rules.ts'
+import { deadLetterRouteOf, isRefusing, storedRules } from '../lending/rules.ts'
+import { checkDeadLetter } from '../lending/settings.ts'
 
 const yearMs = 31_536_000_000
 const flag = z.boolean().nullish().describe('takes true or false')

@@ -12,8 +12,8 @@ import { operatingErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
 import type { Subject } from '../../cluster/members/calls.ts'
+import type { Rules } from '../lending/rules.ts'
 import type { RuleKeepingOptions } from './rule-keeping.ts'
-import type { Rules } from './rules.ts'
 
 export interface UsageOptions extends Pick<RuleKeepingOptions, 'me' | 'calls' | 'members' | 'random'> {
   /** A monotonic clock. */

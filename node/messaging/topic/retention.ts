@@ -27,7 +27,7 @@ export interface RetentionOptions {
   settings(topic: TopicName): StoredSettings
   /** Whether the peer's limits also spare what the groups and durable subscriptions of a topic need. */
   neverDrop: boolean
-  /** Whether the peer's limits must spare the topic: it has the messages of subjects, or a queue has yet to import it. */
+  /** Whether the peer's limits spare the topic, because it has the messages of subjects or awaits an import. */
   isSpared(topic: TopicName): boolean
   /** Returns the size of the logs of queues on this peer, which count towards `totalBytesMax`. */
   queuedBytes(): number

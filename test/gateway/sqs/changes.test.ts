@@ -1,6 +1,6 @@
 /** Changes of a queue that reach its waiting messages, or that arrive through several peers at once. */
 import * as assert from 'uvu/assert'
-import { changedRetention, expiryUnder } from '../../../node/messaging/queue/retention.ts'
+import { changedRetention, expiryUnder } from '../../../node/messaging/lending/retention.ts'
 import { openSqs } from '../../../node/streams.ts'
 import { simulate } from '../../../sim/index.ts'
 import { SqsClient } from '../../../sim/workload/gateway/sqs-client.ts'

@@ -1,7 +1,7 @@
 /** What every durable queue promises. Each step uses another of three peers. */
 import { isDeepStrictEqual } from 'node:util'
 import * as assert from 'uvu/assert'
-import { headersOf } from '../../../node/messaging/queue/headers.ts'
+import { headersOf } from '../../../node/messaging/lending/headers.ts'
 import { refusal } from '../../helper/refusal.ts'
 import { suite } from '../../helper/suite.ts'
 import { countsOf, range, sorted, takeAll, takeOne, valuesOf, withQueue } from './jobs.ts'

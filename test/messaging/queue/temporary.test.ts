@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import type { Rules } from '../../../node/messaging/queue/rules.ts'
+import type { Rules } from '../../../node/messaging/lending/rules.ts'
 import { SharedMemory } from '../../../node/messaging/queue/temporary/memory.ts'
 import { TemporaryQueue } from '../../../node/messaging/queue/temporary/queue.ts'
 import type { TemporaryConsumer, TemporaryRecord } from '../../../node/messaging/queue/temporary/shared-queue.ts'

@@ -2,11 +2,11 @@
 import { isError } from '../../../base/errors.ts'
 import type { FeedId, QueueRecord, Settling, TopicName } from '../../../base/types.ts'
 import { checkExtension } from '../../../base/validate.ts'
-import { checkNackOptions } from '../../group/settings.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { asOriginal } from '../../topic/compaction-copy.ts'
 import { OpenedRecord } from '../../topic/message.ts'
 import type { Flow } from '../../topic/traffic.ts'
+import { checkNackOptions } from '../settings.ts'
 import type { DeliveryId, LoadedRecord, RecordHandler, Settler } from './delivery.ts'
 
 export function receiptOf({ feed, index, attempt, term }: DeliveryId): string {

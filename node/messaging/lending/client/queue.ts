@@ -12,7 +12,6 @@ import type { FeedId, GroupSettings, Headers, Message, TopicName } from '../../.
 import { peerOf } from '../../log/consensus/replica-id.ts'
 import type { LogContext } from '../../log/context.ts'
 import type { LeaderCall } from '../../log/contract.ts'
-import type { checkReceiveOptions } from '../../queue/settings.ts'
 import { type Codec, codecOf } from '../../topic/codec.ts'
 import { asOriginal, originalOf } from '../../topic/compaction-copy.ts'
 import { DeliveredMessage } from '../../topic/message.ts'
@@ -36,7 +35,12 @@ import type { LogWriter } from './writer.ts'
 export type SentRecord = Pick<Receipt, 'feed' | 'index'>
 
 /** A call gets the messages that an earlier call with its `attemptId` still has in flight. */
-export type Receiving = ReturnType<typeof checkReceiveOptions> & {
+export interface Receiving {
+  max: number
+  waitMs: number
+  runs: boolean
+  where?: string | undefined
+  signal?: AbortSignal | undefined
   attemptId?: string | undefined
   defaults?: calls.ClientDefaults | undefined
 }

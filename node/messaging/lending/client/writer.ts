@@ -8,11 +8,11 @@ import type { Headers } from '../../../base/types.ts'
 import { type RecordInput, recordSize } from '../../../base/wire/body.ts'
 import type { Appender } from '../../log/access/appender.ts'
 import type { LogContext } from '../../log/context.ts'
-import { tooLong } from '../../queue/intake.ts'
 import type { RecordWriter, Sink } from '../../topic/publisher.ts'
 import { copyOf } from '../../topic/sender.ts'
 import type { QueueLog } from '../catalog.ts'
 import { withSenderClock } from '../sender-clock.ts'
+import { tooLong } from '../settings.ts'
 
 interface Write {
   readonly records: readonly RecordInput[]

@@ -5,11 +5,11 @@
 import { limits } from '../../../base/limits.ts'
 import { sendErrors } from '../../../base/tasks.ts'
 import type { DeadReason } from '../../../base/types.ts'
-import { queueGroup } from '../../group/settings.ts'
 import { asOriginal, withoutCopyHeader } from '../../topic/compaction-copy.ts'
 import type { Opened } from '../../topic/message.ts'
 import { moveToDeadLetters } from '../dead-letter.ts'
 import { Heap } from '../index/heap.ts'
+import { queueGroup } from '../settings.ts'
 import type { QueueLeader } from './leader.ts'
 
 export class DeadLetters {

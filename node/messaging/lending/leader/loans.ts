@@ -2,11 +2,11 @@
 
 import { limits } from '../../../base/limits.ts'
 import type { DeadReason } from '../../../base/types.ts'
-import { receivesMaxOf } from '../../group/settings.ts'
-import { backoffMsOf } from '../../queue/rules.ts'
 import type { Act, ClientDefaults, CommitRequest, Lost, TakeRequest } from '../calls.ts'
 import { isKept } from '../dead-letter.ts'
 import type { Indexed } from '../index/queue-index.ts'
+import { backoffMsOf } from '../rules.ts'
+import { receivesMaxOf } from '../settings.ts'
 import type { QueueLeader } from './leader.ts'
 import type { Note, QueueState } from './queue-state.ts'
 

@@ -8,13 +8,13 @@ import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { DeadReason, FeedId } from '../../../base/types.ts'
 import { getOrAdd, setRecent } from '../../../base/wire/maps.ts'
-import { queueGroup } from '../../group/settings.ts'
 import type { Replica } from '../../log/contract.ts'
 import { type Attachment, ProgressStore } from '../../log-progress/progress-store.ts'
 import type { ClientDefaults, Holder } from '../calls.ts'
 import { pageSpan, type Standing } from '../index/page.ts'
 import { QueueIndex } from '../index/queue-index.ts'
 import { jsonIn, registerValueOf } from '../registers.ts'
+import { queueGroup } from '../settings.ts'
 
 /** Messages that were lent together share one note. */
 export interface Note {

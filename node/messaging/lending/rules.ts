@@ -10,7 +10,7 @@ import type { GroupSettings } from '../../base/types/group.ts'
 import type { TopicName } from '../../base/types.ts'
 import { forwardingQueue, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { isTopicName } from '../../base/wire/topic.ts'
-import type { QueueKind, QueueLog } from '../lending/catalog.ts'
+import type { QueueKind, QueueLog } from './catalog.ts'
 import type { RequestedAttributes } from './headers.ts'
 import { storedRetention } from './retention.ts'
 
