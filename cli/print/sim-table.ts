@@ -100,13 +100,14 @@ function figuresOf(result: RunResult): string[][] {
 
 function sharedFiguresOf(what: string, stats: Stats['groups']): string[][] {
   if (stats === undefined) return []
-  const { handedOut, acked, redelivered, dead, takeoverMs } = stats
+  const { handedOut, acked, redelivered, dead, takeoverMs, longestPauseMs } = stats
   return [
     [`${what}: delivered`, String(handedOut)],
     [`${what}: acknowledged`, String(acked)],
     [`${what}: redelivered`, String(redelivered)],
     [`${what}: dead letters`, String(dead)],
     [`${what}: takeover p50/p99/max`, timesOf(takeoverMs)],
+    [`${what}: longest pause`, ms(longestPauseMs)],
   ]
 }
 

@@ -60,8 +60,9 @@ export class Convergence implements Judge {
     const left = new Set([...unverifiable(this.#evidence), ...forkable(this.#evidence)])
     for (const { peer, topics } of this.#honest().values())
       for (const { name, held: how, records } of topics) {
-        if (how !== 'carry') continue
-        const what = `${records - this.#unverifiableAt(peer, name, left)} records`
+        const unverifiable = how === 'carry' ? this.#unverifiableAt(peer, name, left) : undefined
+        if (unverifiable === undefined) continue
+        const what = `${records - unverifiable} records`
         const variants = held.get(name) ?? new Map<string, string[]>()
         held.set(name, variants.set(what, [...(variants.get(what) ?? []), peer]))
       }
@@ -74,9 +75,11 @@ export class Convergence implements Judge {
     })
   }
 
-  #unverifiableAt(peer: string, topic: string, left: ReadonlySet<number>): number {
+  /** Returns undefined if the count is unknown, because the plan gives this carrier no fresh reader. */
+  #unverifiableAt(peer: string, topic: string, left: ReadonlySet<number>): number | undefined {
     if (left.size === 0) return 0
     const reading = present(this.#evidence).findLast((each) => each.peer === peer && each.topic === topic)
+    if (reading === undefined && this.#evidence.plan.freshReaders !== undefined) return undefined
     return [...(reading?.got.keys() ?? [])].filter((id) => left.has(id)).length
   }
 

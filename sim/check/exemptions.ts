@@ -15,7 +15,7 @@ import { type Evidence, isHonest } from './judge.ts'
 import { queueLostAt } from './majority.ts'
 
 export class Exemptions {
-  /** The reason why the group may have stopped for good, or may have forgotten its records. */
+  /** The reason why the group may have stopped for good. Without disks, the survivors must go on. */
   readonly loss: string | undefined
   readonly #evidence: Evidence
   readonly #group: GroupPlan
@@ -24,9 +24,10 @@ export class Exemptions {
   constructor(evidence: Evidence, group: GroupPlan) {
     this.#evidence = evidence
     this.#group = group
-    const losses = [...this.#losses(), ...this.#lies()]
-    this.loss = losses[0]?.why
-    this.#periods = [...losses, ...this.#splitsInMemory(), ...this.#deletions()]
+    const losses = this.#losses()
+    const lies = this.#lies()
+    this.loss = lies[0]?.why ?? (evidence.plan.peers.some(isServer) ? losses[0]?.why : undefined)
+    this.#periods = [...losses, ...lies, ...this.#splitsInMemory(), ...this.#deletions()]
   }
 
   /** Returns a reason why the group may have forgotten, by the time `to`, what happened at the time `from`. */

@@ -128,6 +128,7 @@ const figures: Record<Expectable, (stats: Stats) => number> = {
   redelivered: ({ groups }) => groups?.redelivered ?? 0,
   dead: ({ groups }) => groups?.dead ?? 0,
   takeoverMax: ({ groups }) => groups?.takeoverMs.max ?? 0,
+  pauseMax: ({ groups }) => groups?.longestPauseMs ?? 0,
 }
 
 function unmet({ expect }: ScenarioText, stats: Stats, at: number): Violation[] {

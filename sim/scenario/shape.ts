@@ -102,6 +102,7 @@ export const expectable = [
   'redelivered',
   'dead',
   'takeoverMax',
+  'pauseMax',
 ] as const
 export type Expectable = (typeof expectable)[number]
 

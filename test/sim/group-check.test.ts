@@ -66,6 +66,7 @@ test('G7 finds nothing in a healthy group with a refusal, a death and a takeover
     redelivered: 2,
     dead: 0,
     takeoverMs: { p50: 8_000, p99: 8_000, max: 8_000 },
+    longestPauseMs: 8_500,
   })
 })
 

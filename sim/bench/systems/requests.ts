@@ -1,4 +1,4 @@
-/** Embedded peers that send and answer requests. The checkout is a parameter, so that two versions run one benchmark. */
+/** Embedded peers that send and answer requests. The checkout is a parameter, so two versions run one benchmark. */
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -11,9 +11,12 @@ export interface GroupStats {
   dead: number
   /** The time from the death of a consumer's process until its records are redelivered to another consumer. */
   takeoverMs: Distribution
+  /** The longest time in which a confirmed record waited, and its group finished no record. */
+  longestPauseMs: number
 }
 
-export function groupStatsOf({ groups, peerNotes }: History, plans: readonly GroupPlan[]): GroupStats {
+export function groupStatsOf(history: History, plans: readonly GroupPlan[]): GroupStats {
+  const { groups, peerNotes } = history
   const names = new Set(plans.map(groupOf))
   const all = groups.deliveries.filter(({ session }) => names.has(session.group))
   const dead = groups.dead.filter(({ group }) => names.has(group))
@@ -38,5 +41,23 @@ export function groupStatsOf({ groups, peerNotes }: History, plans: readonly Gro
     redelivered,
     dead: new Set(dead.map((letter) => `${letter.group} ${recordOf(letter)}`)).size,
     takeoverMs: distributionOf(takeovers),
+    longestPauseMs: Math.max(0, ...Array.from(names, (name) => longestPauseOf(history, name))),
   }
+}
+
+function longestPauseOf({ groups, publications }: History, group: string): number {
+  const acked = groups.deliveries.filter((delivery) => delivery.session.group === group && isAcked(delivery))
+  const finishes = [...Map.groupBy(acked, ({ id }) => id).values()].map(([first]) => ({
+    at: first?.settled?.endedAt ?? 0,
+    outcome: publications[first?.id ?? -1]?.outcome,
+  }))
+  finishes.sort((a, b) => b.at - a.at)
+  let longest = 0
+  let waitingSince = Number.POSITIVE_INFINITY
+  for (const [place, { at, outcome }] of finishes.entries()) {
+    if (outcome?.type === 'confirmed') waitingSince = Math.min(waitingSince, outcome.at)
+    const previousAt = finishes[place + 1]?.at ?? 0
+    longest = Math.max(longest, at - Math.max(previousAt, waitingSince))
+  }
+  return Math.round(longest)
 }

@@ -101,6 +101,9 @@ export class Feeder {
   }
 
   feed(): void {
+    // Consumers ask only a group that has begun, so all its replicas were lost. Repeating the topic loses no record.
+    if (this.#leader.isServing && this.references.facts.start === undefined && this.#leader.dispatcher.isHungry)
+      this.begin({ since: 0, skip: {} })
     if (this.#isFeeding || !this.#mayHaveMore || !this.#hasRoom()) return
     this.#isFeeding = true
     const feeding = this.#feedAll().finally(() => {
