@@ -7,8 +7,12 @@ export const queueLimits = {
   queueVisibilityMsMin: 100,
   /** The deduplication window, as in SQS. Only one message per deduplication id is delivered within this time. */
   queueDedupMs: 300 * second,
-  /** How long a leader keeps the matches of an unused selector, and how far ahead it sets a timer. */
+  /** How long an unused leader stays loaded or keeps a selector's matches, and how far ahead it sets a timer. */
   queueIdleMs: 30 * second,
+  /** A queue with this many records stays loaded, because loading reads them all. */
+  queueUnloadedMax: 10_000,
+  /** How often a peer checks whether its unloaded queues have work. */
+  queueUnloadedLookMs: 5 * second,
   /**
    * How long acknowledged messages are kept for a subscription on another peer that has gone silent. If the
    * subscription returns later, it misses those messages.

@@ -4,6 +4,7 @@ import { limits } from '../../base/limits.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import { isOwn } from '../../base/wire/topic.ts'
+import type { QueueDepth } from '../../messaging/lending/leader/leader.ts'
 import type { Partition } from '../../messaging/log/replica/partition.ts'
 import { storedAt } from './logs.ts'
 import { countAll, type InventoryParts } from './parts.ts'
@@ -27,24 +28,29 @@ export function queueRows(parts: InventoryParts): Promise<Row<'queues'>[]> {
 }
 
 async function rowOf(parts: InventoryParts, name: TopicName, partition: Partition): Promise<Row<'queues'> | []> {
-  const { logs, clock } = parts
+  const { logs, queues, clock } = parts
   // A sole voter leads a moment after its start.
   if (!partition.isLeading)
     await logs.queues
       .open(name)
       ?.counts(limits.queueCountMs)
       .catch(expecting(...operatingErrors))
-  const leader = logs.queues.leaderOf(partition)
-  await leader?.loaded
-  if (!leader?.isCurrent) return []
-  const { ready, inFlight, delayed, dying } = await leader.count()
-  const { index } = leader.state
-  const isDue = (offset: number) => index.standingOf(offset) !== 'delayed'
-  const oldest = ready + inFlight === 0 ? undefined : index.offsets().take(limits.inventoryDelayedMax).find(isDue)
+  const depth = logs.queues.leaders.depthOf(partition) ?? (await depthOf(parts, partition))
+  if (depth === undefined) return []
+  const { oldest, ...records } = depth
   const oldestAgeMs = ageOf(oldest === undefined ? undefined : await storedAt(partition, oldest), clock.now())
-  const { deadLetter, maxLength } = leader.settings
-  const counts = { ready, inFlight, delayed: delayed + dying, bytes: partition.bytes }
+  const { deadLetter, maxLength } = queues.settingsNamed(name)
+  const counts = { ...records, bytes: partition.bytes }
   return { name, rank: 3, ...counts, oldestAgeMs, deadLetter, maxLength: maxLength || undefined }
+}
+
+/** A listing is no use of the queue, so it does not keep the leader loaded. */
+async function depthOf({ logs }: InventoryParts, partition: Partition): Promise<QueueDepth | undefined> {
+  const leader = logs.queues.leaders.get(partition.topic) ?? logs.queues.leaderOf(partition)
+  await leader?.loaded
+  if (!leader?.isCurrent) return undefined
+  await leader.count()
+  return leader.depth()
 }
 
 export function* consumerRows({ connections, queues }: InventoryParts): Generator<Row<'queueConsumers'>> {

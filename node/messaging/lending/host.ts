@@ -39,7 +39,7 @@ export interface QueueHost {
 
 /** Tells a leader what happened to records before its queue or group had a log. See `node/upgrade`. */
 export interface Importer {
-  /** Resolves with undefined if nothing is stored. Rejects with `ReadTimeout` while the stored state is out of reach. */
+  /** Resolves with undefined if nothing is stored. Rejects with `ReadTimeout` while no running peer has it. */
   progressOf(log: QueueLog, isFirst: boolean): Promise<ImportedProgress | undefined>
   /** Whether this peer's disk can take a copy of the topic. If not, the operator has been told. */
   hasRoom(topic: TopicLog): boolean

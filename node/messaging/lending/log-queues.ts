@@ -4,6 +4,7 @@
  *
  * - On any peer, `client/` makes the calls that `calls.ts` lists. `service.ts` answers them on the leader.
  * - `leader/` runs one queue or group on its leader, with the `index/` of its messages.
+ * - `leaders.ts` loads and unloads this peer's leaders.
  * - `feeder/` fills a group from its topic.
  * - `catalog.ts` maps queues and groups to their logs.
  */
@@ -27,15 +28,14 @@ import type { ClientContext } from './client/queue.ts'
 import { LogQueue } from './client/queue.ts'
 import { LogWriter } from './client/writer.ts'
 import type { QueueHost } from './host.ts'
-import { type LeaderContext, QueueLeader } from './leader/leader.ts'
+import type { LeaderContext, QueueLeader } from './leader/leader.ts'
+import { Leaders } from './leaders.ts'
 import { Merges } from './merges.ts'
 import { serveCalls } from './service.ts'
 
-/** How many idle leaders are tidied in one tick. */
-const idlePerTick = 20
-
 export class LogQueues {
   readonly catalog: QueueLogs
+  readonly leaders: Leaders
   /** For each queue, the last send that waits for the queue to open. */
   readonly turns = new Map<TopicName, Promise<unknown>>()
   isDraining = false
@@ -43,11 +43,8 @@ export class LogQueues {
   readonly #host: QueueHost
   readonly #registry: TopicRegistry
   readonly #open = new Map<TopicName, LogQueue>()
-  /** Keyed by partition. */
-  readonly #leaders = new Map<TopicName, QueueLeader>()
-  /** The leaders that need each tick. */
-  readonly #busy = new Set<QueueLeader>()
-  #turns: Iterator<QueueLeader, undefined> | undefined
+  /** The queues of which this peer's consumers have messages in flight. */
+  readonly #lending = new Set<LogQueue>()
   /** The writers of the queues that are being created. */
   readonly #waiting = new Map<TopicName, LogWriter>()
   /** The logs of groups for which this peer votes. It replicates their topics, so that it can take over at once. */
@@ -63,6 +60,7 @@ export class LogQueues {
     this.#host = queueHost
     this.#registry = topicRegistry
     this.catalog = new QueueLogs(logs, topicRegistry)
+    this.leaders = new Leaders(logs, queueHost)
     this.#merges = new Merges(logs, this.catalog)
     for (const entry of logs.entries.all()) this.catalog.add(entry)
     serveCalls(logs, (partition) => this.leaderOf(partition))
@@ -142,15 +140,19 @@ export class LogQueues {
       .reduce((sum, topic) => sum + (this.#host.placement.openedLog(topic)?.bytes ?? 0), 0)
   }
 
-  /** Returns the leader of a queue or group, if that is this peer. */
+  /** Returns the leader of a queue or group, if that is this peer. It may still be loading. */
   leaderNamed(name: TopicName): QueueLeader | undefined {
     const log = this.catalog.find(name)
-    const leader = log && this.#leaders.get(log.topic)
-    return leader?.isCurrent ? leader : undefined
+    const partition = log && this.#logs.partition(log.topic)
+    return partition && this.leaderOf(partition)
   }
 
   onBusy(leader: QueueLeader): void {
-    this.#busy.add(leader)
+    this.leaders.onBusy(leader)
+  }
+
+  onLent(queue: LogQueue): void {
+    this.#lending.add(queue)
   }
 
   /** Call this when the rules or the topic of a queue have changed. */
@@ -161,13 +163,13 @@ export class LogQueues {
   /** Returns undefined unless the partition belongs to a queue, and this peer leads it. */
   leaderOf(partition: Replica): QueueLeader | undefined {
     const { topic } = partition
-    const known = this.#leaders.get(topic)
+    const known = this.leaders.get(topic)
     const log = this.catalog.byTopic.get(topic)
-    if (known?.isCurrent) return known
-    this.#end(topic)
+    known?.onUsed()
+    if (known !== undefined) return known
+    this.leaders.end(topic)
     if (log === undefined || !partition.isLeading) return undefined
-    if (this.catalog.find(log.name) === log)
-      return getOrAdd(this.#leaders, topic, () => new QueueLeader(this.#logs, this.#host, partition, log))
+    if (this.catalog.find(log.name) === log) return this.leaders.load(partition, log)
     if (this.catalog.isDeleted(log)) queueMicrotask(() => this.#deleteLog(log))
     else this.#merges.start(partition, log)
     return undefined
@@ -191,20 +193,20 @@ export class LogQueues {
    * the visibility timeouts that are about to end.
    */
   mayTransfer(topic: TopicName): boolean {
-    const leader = this.#leaders.get(topic)
+    const leader = this.leaders.get(topic)
     if (leader === undefined) return true
     const { partition, state, isServing } = leader
     const isLong = Math.max(partition.committedEnd - partition.start, state.index.size) >= limits.queueMovableMax
     const mayTimeOut = state.held.size > 0 && state.index.wakeAt - this.#logs.clock.now() < limits.logLeaseMs
-    return isServing && !isLong && !mayTimeOut
+    return isServing && !isLong && !mayTimeOut && leader.deadLetters.pauseForTransfer()
   }
 
   /** Call this after each commit and each change of leader. */
   onChange(topic: TopicName): void {
     const log = this.catalog.byTopic.get(topic)
     const partition = log && this.#logs.partition(topic)
-    if (partition === undefined) this.#end(topic)
-    else this.leaderOf(partition)?.onCommitted()
+    if (partition === undefined) this.leaders.end(topic)
+    else if (this.leaders.depthOf(partition) === undefined) this.leaderOf(partition)?.onCommitted()
     if (log === undefined) return
     if (partition !== undefined) this.#host.onReplica(log)
     if (log.group !== undefined) this.#follow(log, partition?.voters.includes(this.#logs.me) === true)
@@ -217,7 +219,7 @@ export class LogQueues {
     if (entry === undefined) this.#follow(log, false)
     this.#closeOutdated(log.name)
     // An older log of the same queue takes the name.
-    for (const { topic } of this.catalog.allOf(log.name).slice(1)) this.#end(topic)
+    for (const { topic } of this.catalog.allOf(log.name).slice(1)) this.leaders.end(topic)
     for (const { topic } of new Set([log, ...this.catalog.allOf(log.name)])) this.onChange(topic)
     if (this.catalog.find(log.name) !== log) return
     if (this.#waiting.has(log.name)) this.open(log.name)
@@ -229,26 +231,22 @@ export class LogQueues {
   onDeleted(name: TopicName, isOwn: boolean): void {
     for (const log of this.catalog.under(name)) {
       if (!this.catalog.isDeleted(log)) continue
-      const isLed = this.#leaders.has(log.topic)
+      const isLed = this.leaders.has(log.topic)
       this.#closeOutdated(log.name)
       this.#follow(log, false)
-      this.#end(log.topic)
+      this.leaders.end(log.topic)
       if (isOwn || isLed) this.#deleteLog(log)
     }
   }
 
   /** Call this every `limits.logTickMs`. */
   tick(): void {
-    for (let turn = 0; turn < idlePerTick; turn++) {
-      this.#turns ??= this.#leaders.values()
-      const { value: leader } = this.#turns.next()
-      if (leader === undefined) this.#turns = undefined
-      if (leader === undefined) break
-      this.#busy.add(leader)
-    }
-    for (const leader of this.#busy) if (!leader.tick()) this.#busy.delete(leader)
+    this.leaders.tick()
     const now = this.#logs.steady.now()
-    for (const queue of this.#open.values()) queue.loans.expire(now)
+    for (const queue of this.#lending) {
+      queue.loans.expire(now)
+      if (queue.loans.size === 0) this.#lending.delete(queue)
+    }
     if (this.catalog.byTopic.size === 0 || now - this.#announcedAt < limits.queueReaderMs / 20) return
     this.#announcedAt = now
     for (const name of this.#host.subscribed()) this.#announceReader(name)
@@ -316,11 +314,6 @@ export class LogQueues {
     const logs = this.#logs
     if (!logs.entries.isDeleted(entry))
       logs.delete(entry).catch(logs.clock.tasks.reporting('delete the log of a queue', operatingErrors))
-  }
-
-  #end(topic: TopicName): void {
-    this.#leaders.get(topic)?.close()
-    this.#leaders.delete(topic)
   }
 }
 

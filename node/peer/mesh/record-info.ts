@@ -2,14 +2,17 @@
  * Describes one record on this peer: whether it is stored, where it came from and when, and its state in each group.
  */
 
+import { waitAtMost } from '../../base/async.ts'
+import { limits } from '../../base/limits.ts'
 import type { RecordStanding } from '../../base/types/status.ts'
 import type { FeedId, PeerId, RecordSight } from '../../base/types.ts'
 import { isLogFeed, logTopicOf } from '../../base/wire/topic.ts'
 import { processOf } from '../../messaging/lending/calls.ts'
 import type { QueueLog } from '../../messaging/lending/catalog.ts'
 import type { QueueLeader } from '../../messaging/lending/leader/leader.ts'
+import type { LogQueues } from '../../messaging/lending/log-queues.ts'
 import { queueGroup } from '../../messaging/lending/settings.ts'
-import type { Logs } from '../../messaging/log-api/logs.ts'
+import type { LogContext } from '../../messaging/log/context.ts'
 import { findHead } from '../../messaging/topic/find.ts'
 import { recordsOf } from '../../messaging/topic/message.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
@@ -19,7 +22,7 @@ export interface RecordInfoParts {
   me: PeerId
   placement: ReplicaPlacement
   sync: Sync
-  logs: Logs
+  logs: Pick<LogContext, 'partition' | 'steady'> & { readonly queues: LogQueues }
 }
 
 export async function describeRecord(
@@ -65,6 +68,7 @@ async function describeMessage(
 ): Promise<RecordSight | undefined> {
   const [partition, leader] = [logs.partition(topic), logs.queues.leaderNamed(name)]
   if (partition === undefined || offset >= partition.committedEnd) return undefined
+  if (leader !== undefined) await waitAtMost(logs.steady, limits.queueCountMs, leader.loaded)
   const groups = leader?.isServing ? [standingOf(leader, offset)] : []
   const part = offset < partition.start ? undefined : await partition.read(offset)
   const at = part?.indexFrom(offset) ?? 0

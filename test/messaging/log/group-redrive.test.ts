@@ -44,7 +44,7 @@ async function redriven(seed: number): Promise<number[]> {
     const [killed, other] = [peers[1 + (seed % 2)], peers[2 - (seed % 2)]] as [SimPeer, SimPeer]
     void redrive(killed)
     const redriving = redrive(other)
-    await world.sleep((seed * 37) % 600)
+    await (seed === 1 ? world.sleep(37) : world.until(() => handled.some((count) => count > 0), 10_000, 1))
     killed.crash('killed')
     await redriving
     await killed.start()

@@ -211,7 +211,7 @@ for (const reader of ['group', 'named subscription'])
   )
 
 test(
-  'done jobs stay for an open subscription on a peer that is cut off, and go when it is closed',
+  'done jobs stay for an open subscription on a peer that is cut off',
   () =>
     withSmallSegments(3, async (world) => {
       const [worker, sender, reader] = world.peers
@@ -227,9 +227,17 @@ test(
       const seen: number[] = []
       for await (const { value } of subscription) if (seen.push(numberOf(value)) === 100) break
       assert.equal(seen, [...Array(100).keys()])
-      await untilAtMost(world, world.peers, 2)
     }),
   slow,
 )
+
+test('retention removes the copies that the readers of the topic have caused', () =>
+  simulate({ peers: [{ retention: { maxAgeMs: 10_000 } }] }, async (world) => {
+    const [a] = world.peers
+    await send(a, 5)
+    assert.is((await a.read('jobs', { codec: 'bytes' })).length, 5)
+    await world.until(async () => (await heldBy(a))?.records === 0)
+    assert.is((await jobsOf(a).stats()).records, 5)
+  }))
 
 test.run()

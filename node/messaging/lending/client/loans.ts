@@ -76,6 +76,7 @@ export class Loans implements RecordHandler<Loan> {
     const earlier = this.#held.get(loan.index)
     if (earlier !== undefined) this.#free(earlier)
     loan.owner = owner
+    if (this.#held.size === 0) this.#queue.logs.queues.onLent(this.#queue)
     this.#held.set(loan.index, loan)
     this.#wakeAt = Math.min(this.#wakeAt, loan.until)
     const record = new DeliveredRecord<T>(this, lent, decoded.value as T)

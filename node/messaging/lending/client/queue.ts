@@ -67,12 +67,14 @@ export interface Browsing {
 /** `delayed` includes the dead letters that no destination has taken yet. */
 export type LogCounts = calls.Counted & Pick<QueueStats, 'records'>
 
-export type ClientContext = LogContext & { readonly queues: { readonly isDraining: boolean } }
+export type ClientContext = LogContext & {
+  readonly queues: { readonly isDraining: boolean; onLent(queue: LogQueue): void }
+}
 
 export class LogQueue {
   readonly name: TopicName
   readonly feed: FeedId
-  readonly logs: LogContext
+  readonly logs: ClientContext
   readonly log: QueueLog
   readonly writer: LogWriter
   readonly loans: Loans

@@ -30,6 +30,13 @@ export class DeadLetters {
     this.#next.add(offset)
   }
 
+  /** The next leader would repeat a dead letter that is on its way. Returns false if there is one. */
+  pauseForTransfer(): boolean {
+    if (this.running !== undefined) return false
+    this.#pausedUntil = this.#leader.logs.steady.now() + limits.logVoteMs
+    return true
+  }
+
   forward(): void {
     const { steadyNow } = this.#leader
     if (this.running !== undefined || steadyNow < this.#pausedUntil) return
@@ -57,7 +64,7 @@ export class DeadLetters {
       this.#failed.push(...failed)
       if (failed.length > 0) this.#retryAt = logs.steady.now() + limits.queueDeadRetryMs
       if (failed.length === offsets.length) this.#pausedUntil = this.#retryAt
-      state.store.save()
+      await state.store.saved()
     }
   }
 

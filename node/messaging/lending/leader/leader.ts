@@ -57,6 +57,14 @@ const leaderErrors = [...sharingErrors, ...operatingErrors]
 
 export type LeaderContext = LogContext & { readonly queues: { onBusy(leader: QueueLeader): void } }
 
+/** `oldest` is the offset of the first message that is due. `delayed` includes the dying messages. */
+export interface QueueDepth {
+  readonly ready: number
+  readonly inFlight: number
+  readonly delayed: number
+  readonly oldest: number | undefined
+}
+
 export class QueueLeader {
   readonly logs: LeaderContext
   readonly host: QueueHost
@@ -95,6 +103,7 @@ export class QueueLeader {
   #trimmedVersion = 0
   #tidiedAt = Number.NEGATIVE_INFINITY
   #changedAt = 0
+  #usedAt: number
   /** The number of requests whose acknowledgements wait for another write. */
   #lingering = 0
   /** Identifies the retention period from which the expiries in the index were derived. */
@@ -115,6 +124,7 @@ export class QueueLeader {
     this.feeder = queue.group && new Feeder(this, queue.group)
     this.groupReader = this.feeder && new GroupReader(this, this.feeder)
     this.startedAt = logs.steady.now()
+    this.#usedAt = this.startedAt
     this.id = `${logs.me} ${logs.run} ${this.startedAt}`
     this.loaded = new Promise((resolve) => this.run('load a queue', this.#load().then(resolve)))
   }
@@ -151,6 +161,27 @@ export class QueueLeader {
   /** The end of the messages that can be read. A group's references are committed with their first loans. */
   get committedEnd(): number {
     return this.feeder?.references.facts.end ?? this.partition.committedEnd
+  }
+
+  /** Whether a new leader would soon have the same state, and nothing is due before. Ask only after an idle tick. */
+  get mayUnload(): boolean {
+    const { partition, state, sends, feeder } = this
+    const isUnused = this.logs.steady.now() - Math.max(this.#usedAt, this.#changedAt) >= limits.queueIdleMs
+    const isShort = Math.max(partition.end - partition.start, state.index.size) < limits.queueUnloadedMax
+    const isDue = state.index.wakeAt - this.now < 2 * limits.queueIdleMs || sends.ids.size > 0
+    return this.isCurrent && this.isServing && feeder === undefined && isUnused && isShort && !isDue
+  }
+
+  onUsed(): void {
+    this.#usedAt = this.logs.steady.now()
+  }
+
+  depth(): QueueDepth {
+    const { index } = this.state
+    const { ready, lent: inFlight, delayed, dying } = index.counts
+    const isDue = (offset: number) => index.standingOf(offset) !== 'delayed'
+    const oldest = ready + inFlight === 0 ? undefined : index.offsets().take(limits.inventoryDelayedMax).find(isDue)
+    return { ready, inFlight, delayed: delayed + dying, oldest }
   }
 
   /** Makes this peer a replica of the topic that the queue or group reads, for as long as it leads. */

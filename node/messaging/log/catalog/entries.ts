@@ -180,7 +180,8 @@ export class LogEntries {
     const isGrowth = name.startsWith(growthEntries)
     const ref = isGrowth ? this.ofTopic(logNameOf(name.split('/')[1] ?? '')) : refOf(name)
     if (ref === undefined) return undefined
-    if (!isGrowth) this.#byId.delete(ref.id)
+    if (!isGrowth) this.#byId.set(ref.id, name)
+    if (this.isDeleted(ref)) this.#byId.delete(ref.id)
     for (const act of this.#listeners) act()
     return ref
   }
@@ -211,7 +212,7 @@ export class LogEntries {
     if (known !== undefined) return known
     const entries = [...this.#registry.names(`${logEntries}${name}/`)].flatMap((each) => this.#read(each) ?? [])
     entries.sort((a, b) => a.created - b.created || (a.id < b.id ? -1 : 1))
-    if (entries.length > 0) this.#byName.set(name, entries)
+    setBounded(this.#byName, name, entries, limits.topicsMax)
     return entries
   }
 

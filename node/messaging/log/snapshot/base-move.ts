@@ -201,5 +201,5 @@ export class BaseMove {
 function addChange(registers: Map<string, RegisterChange>, { name, version, value }: RegisterChange): void {
   registers.delete(name)
   // Copy the value, because it shares the batch's buffer and would keep the whole batch in memory.
-  registers.set(name, { name, version, value: value.slice() })
+  registers.set(name, { name, version, value: new Uint8Array(value) })
 }

@@ -63,7 +63,7 @@ export class Registers {
 
   /** Adds an uncommitted change and returns it. The caller must write the change into a batch. */
   set(name: string, value: Uint8Array): RegisterChange {
-    const change = { name, value: value.slice(), version: this.#last + 1 }
+    const change = { name, value: new Uint8Array(value), version: this.#last + 1 }
     this.#changes.push(change)
     return change
   }
@@ -80,7 +80,7 @@ export class Registers {
       this.#committedVersion = version
       this.#committedName = name
       // Copy the value, because it may share the batch's buffer and would then keep the whole batch in memory.
-      if (value.length > 0) this.#committed.set(name, { version, value: value.slice() })
+      if (value.length > 0) this.#committed.set(name, { version, value: new Uint8Array(value) })
       else this.#committed.delete(name)
     }
     if (this.#changes.length > 0)
