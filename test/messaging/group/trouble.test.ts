@@ -1,6 +1,6 @@
 /** Random faults from a seed: no record is lost, and the other promises of each type of group hold. */
 import * as assert from 'uvu/assert'
-import { type GroupOptions, type Peer } from '../../../node/index.ts'
+import type { GroupOptions, Peer } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -110,11 +110,7 @@ for (const seed of seeds) {
     () => live(seed, { type: 'key-shared' }),
     limits,
   )
-  test(
-    `seed ${seed}: a shared group loses nothing either`,
-    () => live(seed, { type: 'shared' }),
-    limits,
-  )
+  test(`seed ${seed}: a shared group loses nothing either`, () => live(seed, { type: 'shared' }), limits)
 }
 
 test.run()

@@ -13,7 +13,8 @@ function work(peer: SimulatedPeer, onRecord: (value: number) => void): void {
   for (let i = 0; i < 5; i++)
     peer.run(async () => {
       for (;;)
-        for (const record of await open(peer).receive({ max: 2, waitMs: 20_000 }).catch(expecting('NoMajority')) ?? []) {
+        for (const record of (await open(peer).receive({ max: 2, waitMs: 20_000 }).catch(expecting('NoMajority'))) ??
+          []) {
           onRecord(record.value)
           await new Promise((resolve) => setTimeout(resolve, 100))
           await record.ack().catch(() => undefined)

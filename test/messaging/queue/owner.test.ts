@@ -151,31 +151,31 @@ test(
   slow,
 )
 
-  test(
-    'a FIFO handle that has expired deletes nothing through a peer that was cut off',
-    () =>
-      withGateways(openSqs, async ({ world, brokers }) => {
-        const [a, , c] = brokers.map(({ host, accept }) => {
-          const client = new SqsClient(accept, random)
-          return (action, input) => host.within(() => client.call(action, { QueueUrl: 'steps.fifo', ...input }))
-        })
-        await a('CreateQueue', { QueueName: 'steps.fifo', Attributes: { FifoQueue: 'true', VisibilityTimeout: '900' } })
-        const receiveOne = async () => (await a('ReceiveMessage', { WaitTimeSeconds: 20 })).Messages[0]
-        const next = async (MessageBody) => {
-          await a('SendMessage', { MessageBody, MessageGroupId: 'one', MessageDeduplicationId: MessageBody })
-          return { ReceiptHandle: (await receiveOne()).ReceiptHandle }
-        }
-        await c('DeleteMessage', await next('prompt'))
-        const handle = await next('late')
-        await world.sleep(1_000)
-        cutOff(world, brokers[2].host)
-        await a('ChangeMessageVisibility', { ...handle, VisibilityTimeout: 1 })
-        await world.sleep(4_000)
-        cutOff(world)
-        assert.match(await c('DeleteMessage', handle).then(() => 'deleted', String), 'expired')
-        assert.is((await receiveOne()).Body, 'late')
-      }),
-    slow,
-  )
+test(
+  'a FIFO handle that has expired deletes nothing through a peer that was cut off',
+  () =>
+    withGateways(openSqs, async ({ world, brokers }) => {
+      const [a, , c] = brokers.map(({ host, accept }) => {
+        const client = new SqsClient(accept, random)
+        return (action, input) => host.within(() => client.call(action, { QueueUrl: 'steps.fifo', ...input }))
+      })
+      await a('CreateQueue', { QueueName: 'steps.fifo', Attributes: { FifoQueue: 'true', VisibilityTimeout: '900' } })
+      const receiveOne = async () => (await a('ReceiveMessage', { WaitTimeSeconds: 20 })).Messages[0]
+      const next = async (MessageBody) => {
+        await a('SendMessage', { MessageBody, MessageGroupId: 'one', MessageDeduplicationId: MessageBody })
+        return { ReceiptHandle: (await receiveOne()).ReceiptHandle }
+      }
+      await c('DeleteMessage', await next('prompt'))
+      const handle = await next('late')
+      await world.sleep(1_000)
+      cutOff(world, brokers[2].host)
+      await a('ChangeMessageVisibility', { ...handle, VisibilityTimeout: 1 })
+      await world.sleep(4_000)
+      cutOff(world)
+      assert.match(await c('DeleteMessage', handle).then(() => 'deleted', String), 'expired')
+      assert.is((await receiveOne()).Body, 'late')
+    }),
+  slow,
+)
 
 test.run()

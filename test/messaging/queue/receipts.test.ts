@@ -19,22 +19,19 @@ async function receiveOne(peers: readonly SimulatedPeer[], open: ReturnType<type
   return record
 }
 
-  test('a record is acknowledged through another peer than it was received from', () =>
-    simulate({ peers: 4 }, async (world) => {
-      const [a, b, c, d] = world.peers
-      const open = openerOf({})
-      const { receipt } = await receiveOne([a, b, c], open)
-      // `d` has neither sent to the queue nor received from it.
-      await open(d).byReceipt(receipt).ack()
-      assert.is((await open(d).stats()).records, 0)
-      for (const peer of [a, b, c]) assert.is((await open(peer).stats()).records, 0)
-      assert.equal(await open(b).receive({ waitMs: 60_000 }), [])
-      for (const peer of [a, b])
-        assert.match(
-          (await refusal(open(peer).byReceipt(receipt).ack())).message,
-          'was already acknowledged or rejected',
-        )
-    }))
+test('a record is acknowledged through another peer than it was received from', () =>
+  simulate({ peers: 4 }, async (world) => {
+    const [a, b, c, d] = world.peers
+    const open = openerOf({})
+    const { receipt } = await receiveOne([a, b, c], open)
+    // `d` has neither sent to the queue nor received from it.
+    await open(d).byReceipt(receipt).ack()
+    assert.is((await open(d).stats()).records, 0)
+    for (const peer of [a, b, c]) assert.is((await open(peer).stats()).records, 0)
+    assert.equal(await open(b).receive({ waitMs: 60_000 }), [])
+    for (const peer of [a, b])
+      assert.match((await refusal(open(peer).byReceipt(receipt).ack())).message, 'was already acknowledged or rejected')
+  }))
 
 test('a record is acknowledged by its receipt after the receiving peer was killed and started again', () =>
   simulate({ peers: 3 }, async (world) => {
