@@ -8,7 +8,6 @@ import type { SimPeer } from './world/peer.ts'
 import { World } from './world/world.ts'
 
 export interface Load {
-  readonly type: 'quorum' | 'classic'
   /** `lone` is one message a second in each queue. `peak` is as many as saturated peers confirm. */
   readonly pace: 'lone' | 'peak'
 }
@@ -27,7 +26,7 @@ export function costsOf(load: Load, seed = 1): Promise<Costs> {
   const world = new World({ seed, strain: { isSaturated: load.pace === 'peak' } })
   return world.run(async () => {
     let received = 0
-    const senders = await startServices(world, load, () => received++)
+    const senders = await startServices(world, () => received++)
     const run = async (count: number): Promise<number> => {
       const total = received + count * services
       await Promise.all(senders.map((send) => sendAll(world, send, count, load)))
@@ -50,7 +49,7 @@ async function sendAll(world: World, send: Service, count: number, { pace }: Loa
   }
 }
 
-async function startServices(world: World, { type }: Load, onMessage: () => void): Promise<Service[]> {
+async function startServices(world: World, onMessage: () => void): Promise<Service[]> {
   const connectors = []
   for (let at = 0; at < peers; at++) {
     const host = world.addPeer({ join: [...world.peers], expectPeers: peers })
@@ -67,7 +66,7 @@ async function startServices(world: World, { type }: Load, onMessage: () => void
     const queue = `service-${at}`
     const open = async ({ host, connect }: { host: SimPeer; connect(): Promise<AmqpClient> }) => {
       const client = await connect()
-      const declared = { queue, durable: true, arguments: { 'x-queue-type': type } }
+      const declared = { queue, durable: true, arguments: { 'x-queue-type': 'quorum' } }
       await host.within(() => client.call('queue.declare', declared))
       return { host, client }
     }
@@ -124,9 +123,8 @@ function watch<T extends object>(owner: T, method: keyof T, onCall: (first: unkn
 
 if (import.meta.main) {
   const table: Record<string, Record<string, number>> = {}
-  for (const type of ['quorum', 'classic'] as const)
-    for (const pace of ['lone', 'peak'] as const)
-      for (const [kind, count] of Object.entries(await costsOf({ type, pace })))
-        table[kind] = { ...table[kind], [`${type}, ${pace}`]: Number(count.toFixed(1)) }
+  for (const pace of ['lone', 'peak'] as const)
+    for (const [kind, count] of Object.entries(await costsOf({ pace })))
+      table[kind] = { ...table[kind], [pace]: Number(count.toFixed(1)) }
   console.table(table)
 }

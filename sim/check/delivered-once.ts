@@ -18,6 +18,8 @@ import {
 
 interface Saved {
   peer: string
+  /** A deletion can void an acknowledgement between its call and its end. */
+  askedAt: number
   at: number
 }
 
@@ -45,7 +47,7 @@ export class DeliveredOnce implements Judge {
       if (at === undefined) return []
       return history.readings
         .filter((next) => this.#sameName(by, next) && next.openedAt > at)
-        .map((next) => this.#isKnown({ peer: by.peer, at }, next))
+        .map((next) => this.#isKnown({ peer: by.peer, askedAt: at, at }, next))
     })
     return [
       tally('G2', 'subscriptions get every record', open, (reading) =>
@@ -153,11 +155,11 @@ export class DeliveredOnce implements Judge {
     const { history } = this.#evidence
     const saved = new Map<string, Saved[]>()
     const keyOf = ({ topic, name }: Reading, feed: string, index: number) => `${topic} ${name} ${feed}/${index}`
-    for (const { reading, feed, index, savedAt } of history.acks) {
+    for (const { reading, feed, index, at: askedAt, savedAt } of history.acks) {
       const by = history.readings[reading]
       if (by === undefined || savedAt === undefined) continue
       const key = keyOf(by, feed, index)
-      saved.set(key, [...(saved.get(key) ?? []), { peer: by.peer, at: savedAt }])
+      saved.set(key, [...(saved.get(key) ?? []), { peer: by.peer, askedAt, at: savedAt }])
     }
     const violations: Violation[] = []
     for (const reading of history.readings) {
@@ -177,8 +179,8 @@ export class DeliveredOnce implements Judge {
     return violations.slice(0, 5)
   }
 
-  #isKnown({ peer, at }: Saved, { peer: reader, openedAt, topic, name }: Reading): boolean {
-    if (wasDeleted(this.#evidence.history, { topic, subscription: name }, at, openedAt)) return false
+  #isKnown({ peer, askedAt, at }: Saved, { peer: reader, openedAt, topic, name }: Reading): boolean {
+    if (wasDeleted(this.#evidence.history, { topic, subscription: name }, askedAt, openedAt)) return false
     if (peer === reader) return at < openedAt && !this.#lostBetween(peer, at, openedAt)
     return at < openedAt && this.#isCalm(at, openedAt, peer)
   }

@@ -12,8 +12,8 @@ export const groupMutants: Mutant[] = [
   {
     name: 'deliver-before-the-loan-is-committed',
     file: 'node/messaging/lending/leader/dispatcher.ts',
-    find: '    await state.store.saved()\n    let packed',
-    replace: '    let packed',
+    find: '    await state.store.saved()\n    // A commit can take long',
+    replace: '    // A commit can take long',
     breaks: 'G7',
     workload: 'vote',
     why: 'a leader that is cut off goes on delivering',

@@ -40,8 +40,8 @@ export const queueMutants: Mutant[] = [
   {
     name: 'keep-no-order-for-ids',
     file: 'node/messaging/lending/leader/sends.ts',
-    find: 'const lane = this.#laneOf(key, attributes)',
-    replace: 'const lane = dedupId === undefined ? this.#laneOf(key, attributes) : undefined',
+    find: 'const lane = this.#laneOf(key, attributes)\n      const expires',
+    replace: 'const lane = dedupId === undefined ? this.#laneOf(key, attributes) : undefined\n      const expires',
     breaks: 'G7',
     workload: 'fifo',
     why: 'a record with an id is not kept in the order of its message group',

@@ -7,19 +7,21 @@ const test = suite('the cost of a message')
 
 const kinds = ['batches', 'signatures', 'verifications', 'frames', 'socket writes', 'file writes', 'syncs']
 const budgets = {
-  'quorum, lone': [2.1, 2.1, 4.2, 16, 13.5, 9.5, 6.5],
-  'quorum, peak': [1.5, 1.5, 2.3, 9.2, 5.8, 4.9, 3.3],
-  'classic, peak': [2.1, 2.2, 4.3, 9, 3, 8.5, 2],
+  lone: [2.1, 2.1, 4.2, 16, 13.5, 9.5, 6.5],
+  peak: [1.5, 1.5, 2.3, 9.2, 5.8, 4.9, 3.3],
 }
+/** At the peak, the counts of two seeds differ by up to 15 %, so the budget applies to their mean. */
+const seeds = { lone: [1], peak: [1, 2] }
 
-for (const [load, budget] of Object.entries(budgets))
+for (const [pace, budget] of Object.entries(budgets))
   test(
-    load,
+    pace,
     async () => {
-      const [type, pace] = load.split(', ')
-      const costs = await costsOf({ type, pace })
-      const wrong = kinds.filter((kind, at) => !(costs[kind] > 0 && costs[kind] <= budget[at]))
-      assert.equal(wrong, [], JSON.stringify(costs))
+      const runs = []
+      for (const seed of seeds[pace]) runs.push(await costsOf({ pace }, seed))
+      const meanOf = (kind: string) => runs.reduce((sum, costs) => sum + costs[kind], 0) / runs.length
+      const wrong = kinds.filter((kind, at) => !(meanOf(kind) > 0 && meanOf(kind) <= budget[at]))
+      assert.equal(wrong, [], JSON.stringify(runs))
     },
     { deadlineMs: 120_000 },
   )
