@@ -15,9 +15,11 @@ export interface Poller {
   readonly consumer?: Pick<Row<'queueConsumers'>, 'protocol' | 'name' | 'address' | 'user'>
 }
 
-export function queueRows(parts: InventoryParts): Promise<Row<'queues'>[]> {
+export async function queueRows(parts: InventoryParts): Promise<Row<'queues'>[]> {
   const { logs, clock } = parts
   const counts: (() => Promise<Row<'queues'> | []>)[] = []
+  // The replicas of a peer that has just started are still opening.
+  await logs.replicas.opened()
   for (const [topic, { name }] of logs.queues.catalog.byTopic) {
     const partition = logs.partition(topic)
     if (partition === undefined || isOwn(name)) continue

@@ -90,9 +90,10 @@ export class Leaders {
   }
 
   #tidy(leader: QueueLeader): void {
-    if (leader.tick()) return this.onBusy(leader)
-    this.#busy.delete(leader)
-    if (!leader.mayUnload) return
+    const isBusy = leader.tick()
+    if (isBusy) this.#busy.add(leader)
+    else this.#busy.delete(leader)
+    if (isBusy || !leader.mayUnload) return
     const { partition, queue: log, state } = leader
     const { leadership } = partition
     const topicEnd = this.#host.topicEndOf(log.name)

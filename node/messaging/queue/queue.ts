@@ -31,7 +31,7 @@ import type {
   Settling,
   TopicName,
 } from '../../base/types.ts'
-import { checkNames, confirmOptionsOf, invalidOption } from '../../base/validate.ts'
+import { checkNames, checkObject, confirmOptionsOf, invalidOption } from '../../base/validate.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import { checkConsumeOptions, type LogConsumer } from '../lending/client/consumer.ts'
 import { type DeliveredRecord, parseReceipt } from '../lending/client/delivered-record.ts'
@@ -173,6 +173,7 @@ export class PublicQueue<T> implements Queue<T> {
   /** `heldMs` is undefined until the message has passed `HeldSends`. */
   async #send(value: T, options: SendOptions, heldMs: number | undefined): Promise<Receipt> {
     const { codec, heldSends, queues, asked, clock } = this.#parts
+    checkObject('options', options)
     if (this.#opened !== queues.ready(this.name)) this.#opened = undefined
     const isHeld = heldMs === undefined && heldSends.mustHold(options)
     if (this.#opened !== undefined && !isHeld && !queues.hasWaitingSends(this.name))

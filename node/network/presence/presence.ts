@@ -457,6 +457,9 @@ export class Presence {
     }
     for (const [peer, { until }] of this.#forgotten) if (until <= now) this.#forgotten.delete(peer)
     this.#own.checkLifetime()
+    // After the clock has jumped ahead, a new friend would refuse our card until its next renewal.
+    const { card, ageMs } = this.held(this.#id) as HeldCard
+    if (ageMs >= validMsOf(card)) this.#own.onSuspected(ageMs)
   }
 
   /**

@@ -58,7 +58,11 @@ test(
 
     await restoreBackup({ file, data: restored })
     const back = await peerOf(use, { data: restored })
-    assert.equal([await back.queue('jobs').receive({ waitMs: 500 }), await back.isCaughtUp(1)], [[], false])
+    const early = await back
+      .queue('jobs')
+      .receive({ waitMs: 500 })
+      .catch(({ code }) => code)
+    assert.equal([early, await back.isCaughtUp(1)], ['NoMajority', false])
     assert.match((await back.status()).troubles.map(({ reason }) => reason).join(), 'was restored from a backup')
     const receiving = back.queue('jobs').receive({ waitMs: 60_000 })
     await peerOf(use, { data, join: await addressesOf(back) })

@@ -114,7 +114,7 @@ test(
       hosts[0].crash('killed')
       assert.is(await codeOf(hosts[0].start()), 'PeerRemoved')
       const refusal = await remove(last, ids[4]).catch((error) => error)
-      assert.equal([refusal.code, refusal.data.topics], ['RemovalRefused', ['jobs', 'news']])
+      assert.equal([refusal.code, refusal.data.topics], ['RemovalRefused', ['news']])
     }),
   slow,
 )
@@ -145,8 +145,8 @@ test(
       await until(async () => (await stateOn(a)).leader)
       const dead = (await on(a, (peer) => peer.peers())).find(({ id }) => id === ids[2])
       assert.equal(
-        [dead.state, dead.topics, dead.votes],
-        ['absent', ['jobs', 'news'], [{ log: 'accounts', partition: 0 }]],
+        [dead.state, dead.topics, dead.votes.map(({ log }) => log.split('.')[0]).sort()],
+        ['absent', ['news'], ['$queues', 'accounts']],
       )
       await remove(a, ids[2].slice(-6))
       await until(async () => (await on(b, (peer) => peer.shortfalls())).length === 0)
@@ -231,12 +231,12 @@ test(
   'removing a member that ran on after the others had stopped is refused',
   () =>
     withMesh(3, async ({ world, hosts: [a, b, c] }) => {
-      await on(c, (peer) => peer.queue('jobs').send(1))
+      await on(c, (peer) => peer.topic('jobs').publish(1))
       await world.sleep(2_000)
       const { id } = c.peer
       await a.stop()
       await b.stop()
-      await on(c, (peer) => peer.queue('jobs').send(2, { confirm: 0 }))
+      await on(c, (peer) => peer.topic('jobs').publish(2, { confirm: 0 }))
       await c.stop()
       await a.start()
       await b.start()
@@ -248,7 +248,7 @@ test(
       c.crash('killed')
       await world.sleep(5_000)
       await remove(a, id)
-      assert.is((await on(b, (peer) => peer.queue('jobs').browse())).length, 2)
+      assert.is((await on(b, (peer) => peer.topics()))[0].records, 2)
     }),
   slow,
 )

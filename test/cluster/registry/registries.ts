@@ -78,7 +78,11 @@ export class Registries {
     })
     // Waiting for friends would need the clock to move.
     const tell: RegistryExchange['publish'] = async (entry) => void exchange.publish(entry)
-    const topics = new TopicRegistry(registry, { write: tell, current: () => undefined }, { newestTime: () => 0 })
+    const topics = new TopicRegistry(
+      registry,
+      { write: tell, current: () => undefined },
+      { newestTime: () => 0, logsOf: () => [] },
+    )
     const queues = new QueueRegistry(registry, topics, tell)
     const site = { id, key, state, registry, exchange, topics, queues, links, alerts }
     this.#sites.add(site)

@@ -19,7 +19,7 @@ const textsIn = async (client, queue) => (await client.takeAll(queue)).map(textO
 const through = { exchange: 'orders' }
 
 /** Declares the exchange `orders`, with the bound queue `billing` and the unbound queue `audit`. */
-async function setUp({ hosts, world }, { kind = 'log', type = 'fanout', route = '' } = {}) {
+async function setUp({ hosts, world }, { kind = 'durable', type = 'fanout', route = '' } = {}) {
   const clients = hosts.map((host) => clientOf(host))
   await clients[0].exchange('orders', type)
   for (const name of ['billing', 'audit']) await clients[0].declare(name, kind)
@@ -283,9 +283,13 @@ story('the barrier adds no round trip to a publish of a busy peer', async (mesh)
   const exchange = await on(hosts[2], (peer) => peer.exchange('orders'))
   await on(hosts[2], () => exchange.publish(0))
   await world.sleep(2_000)
-  const began = world.time.elapsed()
-  for (let n = 0; n < 20; n++) await on(hosts[2], () => exchange.publish(n))
-  assert.is(Math.floor((world.time.elapsed() - began) / 20 / 100), 1)
+  const roundTripsOf = async (send) => {
+    const began = world.time.elapsed()
+    for (let n = 0; n < 20; n++) await on(hosts[2], send)
+    return Math.floor((world.time.elapsed() - began) / 20 / 100)
+  }
+  const direct = await roundTripsOf((peer) => peer.queue('billing').send(1))
+  assert.is(await roundTripsOf(() => exchange.publish(1)), direct)
 })
 
 test.run()

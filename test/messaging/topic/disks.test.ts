@@ -19,14 +19,13 @@ async function addApps(add, count) {
 }
 
 test('the jobs of embedded peers are on two disks when confirmed, and outlive those peers', () =>
-  withMesh(3, async ({ hosts, add, until }) => {
+  withMesh(3, async ({ hosts, add }) => {
     const apps = await addApps(add, 5)
     const receipts = await Promise.all(names.map((name) => on(apps[4], (peer) => peer.queue(name).send('job'))))
     assert.ok(receipts.every(({ copies }) => copies >= 2))
     for (const each of apps) each.crash('killed')
-    const stored = (await Promise.all(hosts.map(carried))).flat()
-    for (const name of names) assert.ok(stored.filter((each) => each === name).length >= 2, name)
-    await until(async () => (await Promise.all(hosts.map(carried))).flat().length === 3 * names.length)
+    hosts[0].crash('killed')
+    for (const name of names) assert.is((await on(hosts[1], (peer) => peer.queue(name).stats())).ready, 1, name)
   }))
 
 test('replicas move from memory to the first member with a disk, and none is reported missing', () =>

@@ -122,7 +122,7 @@ export class LogWriter implements RecordWriter {
     const logs = this.#logs
     const { topic } = this.#log as QueueLog
     const { confirm, timeoutMs } = write.sink
-    const copies = logs.votersOf(topic).length >> 1
+    const copies = logs.copies.ofCommit(topic)
     // A sole voter commits only what a witness has too.
     if (confirm === 'auto') this.#onDone(write, offset, Math.max(copies, logs.copies.least >> 1))
     else if (confirm <= copies) this.#onDone(write, offset, copies)

@@ -71,6 +71,7 @@ export class Loans {
       this.giveUp(offset, 'max-receives')
       return undefined
     }
+    if (before.state === 'lapsed') this.#state.revoke(offset, before.token)
     const attempt = before.attempt + 1
     const firstAt = before.firstAt || now
     const until = now + settings.visibilityMs
@@ -91,12 +92,12 @@ export class Loans {
 
   /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */
   settle({ verb, token, ms, evenIfReturned }: Act, offset: number): Lost | undefined {
-    const { index, purgedEnd, lastTokens } = this.#state
+    const { index, purgedEnd } = this.#state
     const standing = index.standingOf(offset)
     const note = index.noteOf(offset)
     // A consumer cannot know about a purge, so it may settle a purged message.
     if (standing === undefined && (verb === 'finish' || offset < purgedEnd)) return undefined
-    if (standing === undefined) return (lastTokens.get(offset) ?? token) === token ? 'settled' : 'expired'
+    if (standing === undefined) return this.#state.isRevoked(offset, token) ? 'expired' : 'settled'
     if (verb === 'finish') {
       this.#state.finish(offset)
       return undefined
@@ -153,6 +154,7 @@ export class Loans {
     const { attempt, token, firstAt, defaults } = this.#state.index.noteOf(offset) as Note
     const keepsPlace = this.#leader.isOrdered || (rules.keepPlace ?? defaults === 'keeps-place')
     if (attempt >= this.#receivesMax(defaults)) {
+      if (state === 'lapsed') this.#state.revoke(offset, token)
       this.giveUp(offset, 'max-receives')
       return
     }

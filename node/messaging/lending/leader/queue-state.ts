@@ -7,7 +7,7 @@
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { DeadReason, FeedId } from '../../../base/types.ts'
-import { getOrAdd, setRecent } from '../../../base/wire/maps.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { Replica } from '../../log/contract.ts'
 import { type Attachment, ProgressStore } from '../../log-progress/progress-store.ts'
 import type { ClientDefaults, Holder } from '../calls.ts'
@@ -44,6 +44,8 @@ export interface Facts {
   /** For each feed of the queue's topic, the index up to which its messages have moved into the log. */
   readonly absorbed?: Readonly<Record<FeedId, number>>
   readonly isMigrated?: boolean
+  /** The latest loans that have lost their messages without being settled, newest last. */
+  readonly revoked?: readonly (readonly [token: number, from: number, to: number])[]
   /** All fencing tokens are above this one. */
   readonly tokenBase?: number
   /** The offset up to which the messages were copied to the queue's topic, and whether the topic has readers. */
@@ -56,14 +58,14 @@ type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: numbe
 
 const factsRegister = 'queue'
 const pagePrefix = 'loans/'
+/** A forgotten loan only lets a late acknowledgement of a finished message succeed. */
+const revokedKept = 100
 
 export class QueueState implements Attachment {
   readonly index = new QueueIndex<Note>()
   readonly store: ProgressStore
   /** The messages that each holder has in flight, in the order of their delivery. */
   readonly held = new Map<Holder, Set<number>>()
-  /** The last token of some finished messages that had several deliveries, so that a late consumer learns of that. */
-  readonly lastTokens = new Map<number, number>()
   /** Further registers that must not be stored later than the notes and the progress. */
   companion: (Pick<Attachment, 'changes'> & { onWritten(): void }) | undefined
   readonly #partition: Replica
@@ -99,6 +101,18 @@ export class QueueState implements Attachment {
 
   raiseTokens(tokenBase: number): void {
     if (tokenBase > (this.#facts.tokenBase ?? 0)) this.learn({ tokenBase })
+  }
+
+  /** Lets any leader tell a late consumer that its loan had ended, even after the message is finished. */
+  revoke(offset: number, token: number): void {
+    const { revoked = [] } = this.#facts
+    const [lastToken, from = 0, to] = revoked.at(-1) ?? []
+    if (lastToken === token && to === offset) this.learn({ revoked: revoked.with(-1, [token, from, offset + 1]) })
+    else this.learn({ revoked: [...revoked.slice(1 - revokedKept), [token, offset, offset + 1]] })
+  }
+
+  isRevoked(offset: number, token: number): boolean {
+    return this.#facts.revoked?.some(([its, from, to]) => its === token && offset >= from && offset < to) === true
   }
 
   /** Returns the note that an earlier leader has stored. Call this with ascending offsets. */
@@ -143,9 +157,7 @@ export class QueueState implements Attachment {
   }
 
   finish(offset: number): void {
-    const note = this.index.noteOf(offset)
-    if (note !== undefined) {
-      if (note.attempt > 1) setRecent(this.lastTokens, offset, note.token, limits.groupConcurrencyMax)
+    if (this.index.noteOf(offset) !== undefined) {
       this.restore(offset, undefined)
       this.#touch(offset)
     }

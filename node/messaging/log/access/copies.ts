@@ -61,6 +61,14 @@ export class Copies {
     return this.#members.cards().map(({ peer }) => peer)
   }
 
+  /** Returns how many members other than this peer have a committed record, at the least. */
+  ofCommit(topic: TopicName): number {
+    const voters = this.#logs.votersOf(topic)
+    const majority = Math.max((voters.length >> 1) + 1, this.#secondDisk.isNeeded ? 2 : 1)
+    const mayHaveOne = voters.includes(this.#logs.me) || this.#logs.partition(topic) !== undefined
+    return mayHaveOne ? majority - this.#secondDisk.ownDisks : majority
+  }
+
   /** Only a voter has links to all other replicas, so any other peer cannot tell before the append. */
   lacks(topic: TopicName, count: number): boolean {
     const logs = this.#logs

@@ -83,6 +83,8 @@ export class Campaign {
    * acknowledges batches of earlier terms.
    */
   higherTerm = 0
+  /** When this replica first heard of a forced recovery whose feed it lacks. */
+  #unseenRecovery: { epoch: number; since: number } | undefined
 
   constructor(options: PartitionOptions, replica: Replica) {
     this.#options = options
@@ -277,6 +279,22 @@ export class Campaign {
     const held = latest(this.#requiredOpening, this.#replica.stored().chain.held)
     const signature = isPreVote ? new Uint8Array(0) : signVote(key, topic, term, from, me)
     send(from, { type: 'vote', term, isPreVote, held, isUnsure: this.isUnsure, signature })
+  }
+
+  /**
+   * Called when another replica has promised a later term. If that term follows a forced recovery, its feed is fetched
+   * first. Otherwise the old voters could elect a leader above the recovery, and discard its records unnoticed.
+   */
+  onAhead(term: number): void {
+    const { clock, fetch } = this.#options
+    const epoch = Math.floor(term / termsPerRecovery)
+    if (epoch * termsPerRecovery > (this.#replica.stored().chain.newest?.term ?? 0)) {
+      if (this.#unseenRecovery?.epoch !== epoch) this.#unseenRecovery = { epoch, since: clock.now() }
+      fetch()
+      // The recovery may have failed before it wrote its feed.
+      if (clock.now() - this.#unseenRecovery.since < 4 * limits.logLeaseMs) return
+    }
+    this.higherTerm = Math.max(this.higherTerm, term)
   }
 
   onVote(from: ReplicaId, vote: LogMessage & { type: 'vote' }): void {

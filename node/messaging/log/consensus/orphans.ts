@@ -1,6 +1,7 @@
 /**
- * Recovers the partitions whose majority will not vote again: its members were removed, are gone with their memory, or
- * have left their partner in a pair the right to go on alone. See docs/internals/logs.md, "Recovery".
+ * Recovers the partitions whose majority will not vote again: its members were removed or restored, are gone with their
+ * memory, or have left their partner in a pair the right to go on alone.
+ * See docs/internals/logs.md, "Recovery".
  */
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
@@ -36,14 +37,15 @@ export class Orphans {
    * still looks like a leader to the others, so it does not count if it asks for the recovery itself.
    */
   #isOrphan({ leader, electors, voters }: Partition, caller?: PeerId): boolean {
-    const { members, damage, isThere } = this.#options
+    const { members, damage, isThere, remotes } = this.#options
     if ((leader !== undefined && peerOf(leader) !== caller) || damage.lacksSettings) return false
     if (isMajority(electors, isThere) && (voters.length === 0 || isMajority(voters, isThere))) return false
     const missing = electors.filter((voter) => !isThere(voter))
-    const isGone = (voter: ReplicaId) => members.isGone(peerOf(voter))
     // A member that was restored has a new replica id, and its earlier replica will not return either.
-    const isReplaced = (voter: ReplicaId) => peerOf(voter) === members.me
-    return missing.some(isGone) && missing.every((voter) => isGone(voter) || isReplaced(voter)) && members.areAllHere
+    const isReplaced = (voter: ReplicaId) => isThere(remotes()?.replicaOf(peerOf(voter)) ?? voter)
+    const isLost = (voter: ReplicaId) => members.isGone(peerOf(voter)) || isReplaced(voter)
+    const others = missing.filter((voter) => peerOf(voter) !== members.me)
+    return others.length > 0 && others.every(isLost) && members.areAllHere
   }
 
   /** Call this for each replica, every `limits.logTickMs`. */

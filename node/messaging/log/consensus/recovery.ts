@@ -29,6 +29,7 @@ export interface RecoveryOptions extends LogsOptions {
   /** Whether another peer reports that the partition has had a leader. */
   isBegun(topic: TopicName): Promise<boolean>
   isThere(replica: ReplicaId): boolean
+  remotes(): { replicaOf(peer: PeerId): ReplicaId | undefined } | undefined
   /** Resolves with false unless the partition now holds all that the peer's replica holds. */
   fetchFrom(peer: PeerId, partition: Partition): Promise<boolean>
 }

@@ -437,7 +437,7 @@ export class Partition implements Replica {
         this.#onHeld(from, message.held, message.isUnsure)
         return
       case 'ahead':
-        this.#campaign.higherTerm = Math.max(this.#campaign.higherTerm, message.term)
+        this.#campaign.onAhead(message.term)
         return
       case 'over':
         this.#resignedTerm = Math.max(this.#resignedTerm, message.term)

@@ -79,6 +79,10 @@ export class Replicas {
     return opening.finally(() => this.#opening.delete(topic))
   }
 
+  async opened(): Promise<void> {
+    await Promise.allSettled(this.#opening.values())
+  }
+
   async copyOf(topic: TopicName): Promise<Partition> {
     this.use(topic, limits.logReadCopyMs)
     const known = this.partitions.get(topic)
