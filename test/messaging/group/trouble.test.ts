@@ -102,7 +102,7 @@ function judge(handed: readonly Handed[], byKey: boolean): void {
 
 /** Two seeds that found bugs. Others: `GROUP_SEEDS=100-200 node test/messaging/group/trouble.test.ts`. */
 const [first, last] = (process.env.GROUP_SEEDS ?? '').split('-').map(Number)
-const seeds = first ? Array.from({ length: (last ?? first) - first + 1 }, (_, i) => first + i) : [6, 8]
+const seeds = first ? Array.from({ length: (last ?? first) - first + 1 }, (_, i) => first + i) : [6, 105]
 const limits = { deadlineMs: 120_000 }
 for (const seed of seeds) {
   test(
