@@ -64,7 +64,7 @@ test(
     assert.match((await ok(queue('redrive', 'jobs'))).stderr, 'resent 1 dead letter')
     assert.match((await ok(queue('purge', 'jobs'))).stderr, 'removed 2')
 
-    const other = await queue('send', 'jobs', 'x', '--fifo')
+    const other = await queue('send', 'jobs', 'x', '--fifo', '--group-id', 'a')
     assert.is(other.code, 1)
     assert.match(other.stderr, 'queue jobs exists without `fifo`, which cannot change')
     assert.is((await queue('send', 'jobs', 'x', '--priority', '10')).code, 2)

@@ -104,7 +104,7 @@ test(
     const peers = use(await startCluster({ peers: 3, serve: [] })).members.map(({ peer }) => peer)
     const { changes } = await applyDefinitions({ peer: peers[0], definitions, dryRun: true })
     assert.is(changes.length, Object.values(definitions).flat().length - 1)
-    assert.equal(await definitionsOf(peers[0]), { format: 1 })
+    assert.equal(await definitionsOf(peers[0]), { format: 2 })
     await Promise.all(peers.map((peer) => applyDefinitions({ peer, definitions })))
     for (const peer of peers) assert.equal(await definitionsOf(peer), definitions)
     assert.equal(await applyDefinitions({ peer: peers[1], definitions }), { changes: [] })
@@ -268,7 +268,7 @@ test(
     const twice = { name: 'a', type: 'direct' }
     const wrong = {
       quees: { quees: [] },
-      format: { format: 2 },
+      format: { format: 3 },
       'queues[0].maxLenght': { queues: [{ name: 'a', maxLenght: 1 }] },
       'queues[0].name': { queues: [{ name: 'a'.repeat(256) }] },
       'queues[0].visibilityMs': { queues: [{ name: 'a', visibilityMs: 1 }] },
@@ -330,5 +330,23 @@ test(
   },
   slow,
 )
+
+test('an export of format 1 keeps the defaults of its queues, and its engines are ignored', async ({ use }) => {
+  const peer = await peerOf(use)
+  const namespaces = [{ name: 'shop', queueEngine: 'log' }]
+  const queues = [{ name: 'jobs', engine: 'classic', quorum: true }]
+  await applyDefinitions({ peer, definitions: { format: 1, namespaces, queues } })
+  assert.equal(await peer.queue('jobs').configure(), { maxReceives: 0, keepPlace: true })
+})
+
+test('a queue in a file takes the settings of `peer.queue()`', async ({ use }) => {
+  const peer = await peerOf(use)
+  const settings = { deadLetter: 'failed', visibilityMs: 5_000, backoffMs: 100, paused: true, fifo: true }
+  const definitions = { queues: [{ name: 'jobs', ...settings }, { name: 'plain' }] }
+  await applyDefinitions({ peer, definitions })
+  assert.equal(await peer.queue('jobs').configure(), settings)
+  assert.equal(await peer.queue('plain').configure(), {})
+  assert.equal((await applyDefinitions({ peer, definitions })).changes, [])
+})
 
 test.run()

@@ -134,7 +134,11 @@ test(
     await d.stop()
     await ok(a.run(['peer', 'delete', 'd']))
     // The peer learns of its removal from the cluster, and exits. Its supervisor then starts it again.
-    await (await up('d', '--rejoin')).ended
+    await up('d', '--rejoin').then(
+      ({ ended }) => ended,
+      // It may exit before its API has answered.
+      (error) => assert.is(error.code, 'ApiFailed'),
+    )
     const again = await up('d', '--rejoin')
     assert.is.not(again.id, d.id)
     await ok(a.run(['wait', '--peers', '4']))

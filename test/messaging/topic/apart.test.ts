@@ -61,7 +61,8 @@ test('peers in a line get what is published at its other end, and those between 
     const topics = ['a', 'b', 'c', 'd']
     const got = topics.flatMap((topic) => reading([last], topic))
     await Promise.all(topics.map((topic) => first.topic(topic).publish(topic)))
-    await world.sleep(8_000)
+    // A bridge grows by one peer at each check, which is every two seconds.
+    await world.sleep(5 * 2_000)
     assert.equal(
       got,
       topics.map((topic) => [topic]),

@@ -40,8 +40,14 @@ const scenes: Record<string, Scene> = {
       await open(peer).send('new')
       assert.equal(valuesIn(await receive(open(peer), 1)), ['new'])
       await settles(() => open(peer).stats(), { records: 1, ready: 0 })
-      await open(peer).byReceipt(notes.receipt).ack()
-      await settles(() => open(peer).stats(), { records: 0 })
+      const refusal = await open(peer)
+        .byReceipt(notes.receipt)
+        .ack()
+        .catch(({ code }) => code)
+      // An imported message stays hidden until its timeout, but its receipt ends with the import.
+      const isImported = open(peer).name.startsWith('classic-')
+      assert.is(refusal, isImported ? 'LeaseLost' : undefined)
+      await settles(() => open(peer).stats(), { records: isImported ? 1 : 0, ready: 0 })
     },
   },
   times: {

@@ -153,7 +153,7 @@ export class VoterChoice {
   }
 
   #isGone(voter: ReplicaId): boolean {
-    const { clock, remotes, isThere } = this.#options
+    const { clock, members, remotes, isThere } = this.#options
     if (isThere(voter)) {
       this.#silentSince.delete(voter)
       return false
@@ -162,6 +162,8 @@ export class VoterChoice {
     if ((remotes()?.replicaOf(peerOf(voter)) ?? voter) !== voter) return true
     const since = this.#silentSince.get(voter) ?? clock.now()
     this.#silentSince.set(voter, since)
-    return clock.now() - since > limits.logAbsentMs
+    if (members.disks.exist) return clock.now() - since > limits.logAbsentMs
+    // A failed voter in memory never returns, and the next failure would cost the majority. A wrong guess costs a copy.
+    return members.isUnreachable(peerOf(voter)) || clock.now() - since > limits.logLeaseMs
   }
 }
