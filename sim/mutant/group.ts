@@ -85,11 +85,11 @@ export const groupMutants: Mutant[] = [
   },
   {
     name: 'let-every-member-be-active',
-    file: 'node/messaging/lending/leader/leader.ts',
-    find: " || this.settings.type === 'failover'\n  }\n\n  get isMigrating",
-    replace: '\n  }\n\n  get isMigrating',
+    file: 'node/messaging/lending/leader/dispatcher.ts',
+    find: 'if (consumer !== undefined && !consumers.isActive(holder)) return false',
+    replace: 'if (consumer !== undefined) return true',
     breaks: 'G7',
-    why: 'the members of a failover group take turns',
+    why: 'the members of a failover group work side by side',
   },
   {
     name: 'bury-the-living',
@@ -105,7 +105,6 @@ export const groupMutants: Mutant[] = [
     find: "if (!loans.isReserved(offset)) loans.takeBack(offset, 'lapsed')",
     replace: "if (offset < 0) loans.takeBack(offset, 'lapsed')",
     breaks: 'G7',
-    workload: 'lease',
     why: 'the records of a dead peer wait for the end of their leases',
   },
   {
