@@ -2,7 +2,7 @@
  * Measures the memory of a peer with one very long queue, or with many used, idle queues. A fifth of the long queue's
  * messages are delayed. Usage: `node sim/bench/queue-memory.ts long|many [COUNT]`.
  */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -14,7 +14,9 @@ const folder = mkdtempSync(join(tmpdir(), 'grapevine-queue-memory-'))
 const here = new Neighbourhood({ dir: () => folder, use: () => undefined })
 process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
 const { client, pid } = await here.up('peer', ['--no-discovery'])
-const [step, counts, restMs] = [10_000, 50, 30_000]
+const [step, counts] = [10_000, 50]
+/** Idle leaders unload after half a minute, and V8 returns their memory a minute or two later. */
+const [restMs, measureMs] = [180_000, 60_000]
 
 function report(what: string): void {
   const { memoryBytes, peakBytes } = processUse(pid)
@@ -49,7 +51,10 @@ async function measureMany(queues: number): Promise<void> {
   }
   await Promise.all(Array.from({ length: 20 }, work))
   await sleep(restMs)
-  report(`${queues} idle queues`)
+  const before = processUse(pid).processorMs
+  await sleep(measureMs)
+  const percent = (100 * (processUse(pid).processorMs - before)) / measureMs
+  report(`${queues} idle queues, ${percent.toFixed(1)} % of a core, ${readdirSync(`/proc/${pid}/fd`).length} files`)
 }
 
 report('empty')

@@ -15,7 +15,7 @@ test('an export has the settings of links, but no invite and no group of a link'
   await changesOf(hub, definitions)
   await hub.links.invite('shop')
   const exported = await definitionsOf(hub)
-  assert.equal(exported, { format: 1, ...definitions, logs: [{ name: 'news' }, { name: 'readings' }] })
+  assert.equal(exported, { format: 2, ...definitions, logs: [{ name: 'news' }, { name: 'readings' }] })
   assert.equal(await changesOf(hub, exported), [])
   await changesOf(copy, exported)
   assert.equal(await definitionsOf(copy), exported)

@@ -1,4 +1,5 @@
 /** Definitions: export and apply, through the API and the command line. */
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { SNS } from '@aws-sdk/client-sns'
@@ -10,6 +11,7 @@ import { parse } from 'yaml'
 import { applyDefinitions, definitionsOf } from '../../node/index.ts'
 import { serve } from '../../node/serve.ts'
 import { startCluster } from '../../node/testing.ts'
+import { peerOf } from '../helper/mesh.ts'
 import { Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'

@@ -99,6 +99,11 @@ export class LogQueues {
     return writer
   }
 
+  /** Creates the queue unless it exists. Rejects with `NoMajority`. */
+  async create(name: TopicName): Promise<void> {
+    await this.#host.create(name)
+  }
+
   /** Returns an id for a new consumer. */
   nextSeat(): number {
     return ++this.#seats
@@ -271,7 +276,10 @@ export class LogQueues {
     for (const { writer, settler } of this.#open.values()) await Promise.all([writer.idle(), settler.done()])
   }
 
-  close(): void {
+  /** Waits a moment for the settlements that the application has not awaited. */
+  async close(): Promise<void> {
+    const settling = [...this.#open.values()].flatMap(({ settler }) => settler.done() ?? [])
+    if (settling.length > 0) await waitAtMost(this.#logs.steady, limits.closingHandOverMs, Promise.allSettled(settling))
     for (const queue of this.#open.values()) queue.close(closedError())
     for (const all of this.#consumers.values()) for (const consumer of all) consumer.end()
     for (const writer of this.#waiting.values()) writer.close(closedError())

@@ -96,9 +96,9 @@ export class Logs extends ReplicatedLogs {
     await Promise.all([forwarding, ...leaving, this.queues.drain()])
   }
 
-  override close(): Promise<void> {
+  override async close(): Promise<void> {
     this.groups.close()
-    this.queues.close()
-    return super.close()
+    await this.queues.close()
+    await super.close()
   }
 }

@@ -72,6 +72,7 @@ export class LogBindings {
     const { logs, registry, routing } = this.#options
     const entry = entryOf(log, { to, name })
     await routing.prepare({ to, name })
+    if (to === 'queue') await logs.queues.create(name)
     let group = this.#read(entry)?.group
     if (group === undefined) {
       this.#requireRoom()

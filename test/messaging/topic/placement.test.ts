@@ -69,6 +69,7 @@ function placementOver(
     retainsSince,
     bytesMax,
     isSpared: () => false,
+    queuedBytes: () => 0,
     unreadFrom: () => Number.POSITIVE_INFINITY,
     onMemory: () => undefined,
     neededFrom: () => Number.POSITIVE_INFINITY,
