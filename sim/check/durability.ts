@@ -16,6 +16,8 @@ export interface Confirmation {
   readonly confirmedAt: number
   /** The number of disks that the client was told of, or has asked for. Default: 1. */
   readonly disks?: number
+  /** The peer that has sent the message to a queue. It counts among `disks`, although it need not store the queue. */
+  readonly sender?: string
   /** Set if the client has chosen a number. By default, the guarantees give the number. */
   readonly isExact?: boolean
   /** That number. It is 0 if the publish has timed out. */
@@ -34,6 +36,7 @@ export function confirmationOf(publication: Publication): Confirmation | undefin
     at,
     confirmedAt: outcome.at,
     disks,
+    ...(isQueued(publication) && { sender: publication.peer }),
     isExact: asked !== 'auto',
     ...(asked !== 'auto' && { asked }),
   }
@@ -83,8 +86,10 @@ function isEarly(evidence: Recorded, confirmation: Confirmation): boolean {
   return judge(evidence, confirmation) === 'early'
 }
 
-function judge(evidence: Recorded, { mark, at, confirmedAt, disks = 1, isExact, asked }: Confirmation): Verdict {
+function judge(evidence: Recorded, confirmation: Confirmation): Verdict {
+  const { mark, at, confirmedAt, disks = 1, sender, isExact, asked } = confirmation
   const synced = evidence.history.disks.syncedBy(mark, confirmedAt).map(({ peer }) => peer)
-  if (synced.length < disks) return 'early'
+  const counted = sender === undefined || synced.includes(sender) ? synced.length : synced.length + 1
+  if (synced.length === 0 || counted < disks) return 'early'
   return isExact && !asked ? 'kept' : verdictOf(evidence, synced, at, confirmedAt)
 }

@@ -128,8 +128,8 @@ function openOrders(evidence: Recorded): Order[] {
 }
 
 function confirmationOf(order: Order): Confirmation {
-  const { id, at, confirmedAt = at, copies } = order
-  return { name: `order ${id}`, mark: markOf(queueOf(order), id), at, confirmedAt, disks: 1 + copies }
+  const { id, peer: sender, at, confirmedAt = at, copies } = order
+  return { name: `order ${id}`, mark: markOf(queueOf(order), id), at, confirmedAt, disks: 1 + copies, sender }
 }
 
 /** A commit that only sends to one queue skips the journal. */
