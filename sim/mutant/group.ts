@@ -145,6 +145,7 @@ export const groupMutants: Mutant[] = [
     find: "    if (note?.token !== token) return 'expired'\n",
     replace: "    if (note === undefined) return 'expired'\n",
     breaks: 'G7',
+    workload: 'queue',
     why: 'a consumer that comes too late still has its say',
   },
   {
