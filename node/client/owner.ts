@@ -1,8 +1,10 @@
 /** The interface through which topics, groups, queues and logs use the client that created them. */
+
 import type { AppendOptions, LogPlace, PeerId, PublishOptions, Receipt } from '../base/types.ts'
 import type { Link } from './link.ts'
 import type { RemoteSender } from './sender.ts'
 import type { Ask } from './socket.ts'
+import type { PublishingOptions } from './topic.ts'
 
 export type ConfirmOptions = Pick<PublishOptions, 'confirm' | 'timeoutMs'>
 
@@ -15,7 +17,7 @@ export interface RemoteOwner {
   readonly ask: Ask
   /** Like `ask`, but also rejects while the client drains, and `drain()` waits for the response. */
   readonly askOpen: Ask
-  readonly publisher: RemoteSender<ConfirmOptions, Receipt>
+  readonly publisher: RemoteSender<PublishingOptions, Receipt>
   readonly appender: RemoteSender<PlaceOptions, LogPlace>
   /** Throws `PeerClosed` if the client is draining or closed. */
   assertOpen(): void

@@ -100,16 +100,29 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     const kept = headersToResend(headers ?? {}, options.priority)
     const sent = { ...kept, ...headersOf(asked, Date.now()), ...undelayed }
     owner.assertOpen()
-    const how = confirmOptionsOf({ confirm, timeoutMs }, undefined)
+    const how = { ...confirmOptionsOf({ confirm, timeoutMs }, undefined), isQueue: true } as const
     const record = copyOf(recordOf(codec, { value, key: groupId, headers: sent }))
     const publish = () => {
       owner.assertConnected()
       if (checks.isFifo(this.name) === (groupId === undefined)) checkSendOptions(options, groupId === undefined)
       return owner.publisher.send(this.name, record, how)
     }
-    const check = this.#check(groupId !== undefined)
-    if (check === undefined && !checks.isWaiting(this.name)) return publish()
-    return owner.track(checks.inTurn(this.name, check, publish))
+    const send = () => {
+      const check = this.#check(groupId !== undefined)
+      if (check === undefined && !checks.isWaiting(this.name)) return publish()
+      return owner.track(checks.inTurn(this.name, check, publish))
+    }
+    return send().catch((error) => {
+      if (!isError(error, 'TopicDeleted')) throw error
+      this.#onDeleted()
+      return send()
+    })
+  }
+
+  /** The next send creates the queue again, with this object's settings. */
+  #onDeleted(): void {
+    this.#hasNewSettings = true
+    this.#settings.sendAgain()
   }
 
   /** A send is a publish to the queue's topic. Returns the request that must succeed before that, if there is one. */
@@ -120,7 +133,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
 
   /** The peer checks the permissions and quotas, and that no temporary queue has the name. */
   async open(): Promise<{ settings: Pick<GroupSettings, 'type'> }> {
-    const { fifo } = await this.#ask('POST /v1/queue/open', this.#ref)
+    const { fifo } = await this.#ask('POST /v1/queue/mark', this.#ref)
     this.#hasNewSettings = false
     this.#parts.checks.onOpened(this.name, fifo)
     return { settings: { type: fifo ? 'key-shared' : 'shared' } }
@@ -245,7 +258,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
 
   async delete(): Promise<void> {
     await this.#parts.owner.askOpen('POST /v1/queue/delete', { queue: this.name })
-    this.#parts.checks.forget(this.name)
+    this.#onDeleted()
   }
 
   events(): AsyncIterable<GroupEvent> {

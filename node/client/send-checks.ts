@@ -3,7 +3,7 @@ import { limits } from '../base/limits.ts'
 import type { TopicName } from '../base/types.ts'
 import { getOrAdd, setRecent } from '../base/wire/maps.ts'
 
-/** Another client may delete the queue, so it is opened again after this time. */
+/** Opening checks the permissions and quotas, so it is repeated after this time. */
 const reopenMs = 10_000
 
 export class SendChecks {
@@ -24,10 +24,6 @@ export class SendChecks {
 
   isFifo(queue: TopicName): boolean | undefined {
     return this.#opened.get(queue)?.isFifo
-  }
-
-  forget(queue: TopicName): void {
-    this.#opened.delete(queue)
   }
 
   /** Calls `send` when `check` has passed. Responses can overtake each other, but sends must not. */

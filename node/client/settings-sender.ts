@@ -48,6 +48,10 @@ export class SettingsSender {
     }
   }
 
+  sendAgain(): void {
+    this.#sentTo = undefined
+  }
+
   /** Returns a function that gives the options for each connection of one stream. */
   forStream(): (isAgain: boolean) => Options | Promise<Options> {
     const { options, log, topic } = this.#ref

@@ -47,10 +47,14 @@ import { connectionLost } from './socket.ts'
 import { RemoteSubscription } from './subscription.ts'
 import { runTask } from './tasks.ts'
 
-export const publishing: SendingRule<ConfirmOptions, Receipt> = {
+export interface PublishingOptions extends ConfirmOptions {
+  readonly isQueue?: true
+}
+
+export const publishing: SendingRule<PublishingOptions, Receipt> = {
   path: '/v1/publish?batches',
   field: 'topic',
-  isLike: (a, b) => a.confirm === b.confirm && a.timeoutMs === b.timeoutMs,
+  isLike: (a, b) => a.confirm === b.confirm && a.timeoutMs === b.timeoutMs && a.isQueue === b.isQueue,
   receiptAt: (first, places) => ({ ...first, index: first.index + places }),
 }
 

@@ -300,4 +300,18 @@ test('of two programs that are replaced one by one the later one says how the qu
   assert.equal(seen, [3, 4, 4, 4])
 })
 
+test('a send to a queue that another client has deleted creates it again, with its settings', async ({ use }) => {
+  const peer = await peerOf(use)
+  const { address: api, token } = use(await startGateway({ peer }))
+  const jobs = use(await connectPeer({ api, token })).queue('jobs', { maxLength: 5 })
+  await jobs.send(0)
+  await peer.queue('jobs').delete()
+  await Promise.all([1, 2, 3].map((value) => jobs.send(value)))
+  assert.equal(
+    (await peer.queue('jobs').browse()).map(({ value }) => value),
+    [1, 2, 3],
+  )
+  assert.equal([await peer.queue('jobs').configure(), await peer.topics()], [{ maxLength: 5 }, []])
+})
+
 test.run()

@@ -255,7 +255,7 @@ export interface Queue<T> {
   configure(change?: QueueRulesChange): Promise<QueueRules>
   /**
    * Deletes the queue and its messages on all peers. The dead-letter queue remains, and so does a topic of the same
-   * name that has subscriptions or groups.
+   * name that existed before the queue, or has subscriptions or groups. Does nothing if there is no such queue.
    */
   delete(): Promise<void>
   /** Yields the queue's events from now on, until you end the iteration. See `Group.events`. */

@@ -34,6 +34,8 @@ export const publishHead = z.strictObject({
   id: whole.optional(),
   confirm,
   timeoutMs,
+  /** If true, the records fail with `TopicDeleted` unless the topic is a queue. */
+  isQueue: z.boolean().optional(),
 })
 export const topicName = z.string().transform((text) => text as TopicName)
 export const feedId = z.string().transform((text) => text as FeedId)

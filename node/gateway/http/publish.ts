@@ -1,8 +1,10 @@
 /** Serves `/v1/publish`. Pauses the socket while too many bytes are waiting to be confirmed. */
+
 import type { WebSocket } from 'ws'
 import type { z } from 'zod'
+import { GrapevineError } from '../../base/errors.ts'
 import { Inbox } from '../../base/inbox.ts'
-import type { Outgoing, Receipt } from '../../base/types.ts'
+import type { Outgoing, Receipt, TopicName } from '../../base/types.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import type { Caller } from './caller.ts'
 import { Channel } from './channel.ts'
@@ -100,6 +102,10 @@ class PublishSession {
     const { head, body } = openFrame(bytes, publishHead)
     if (this.#isBulk && head.topic !== undefined) throw badRequest('all parts of one publishMany go to one topic')
     const topic = head.topic === undefined ? this.#topic : this.#broker.topic(head.topic)
+    if (head.isQueue && !this.#broker.isQueue(topic.name)) {
+      this.#refuseDeleted(topic.name, head)
+      return
+    }
     const records = this.#broker.withRules(topic.name, openOutgoing(body, head.count))
     this.#caller.restrictHeaders(records)
     this.#channel.hold(bytes.length)
@@ -119,6 +125,11 @@ class PublishSession {
         // waits until then.
         if (admitted !== undefined) this.#lastAdmitted = published
       }
+  }
+
+  #refuseDeleted(topic: TopicName, { id = 0, count }: z.infer<typeof publishHead>): void {
+    const failure = failureOf(new GrapevineError('TopicDeleted', `queue ${topic} was deleted`, { topic }))
+    for (let at = 0; at < count; at++) this.#answer({ id: id + at, failure })
   }
 
   #publishEach(

@@ -198,9 +198,10 @@ export class Queues {
     return this.logs.open(name)?.settings ?? settingsOf({ name }, (each) => this.rules.catalog.rulesOf(each))
   }
 
-  /** Deletes the queue, and also its topic unless that has subscriptions or groups. */
+  /** Deletes the queue if it exists, and also its topic, unless that is older or has subscriptions or groups. */
   async delete(name: TopicName): Promise<void> {
     const { topicRegistry, stored } = this.#options
+    if (!this.rules.catalog.has(name) && (await this.find(name)) === undefined) return
     await stored().forget(name)
     await ((await this.#hasReaders(name)) ? topicRegistry.deleteQueue(name) : topicRegistry.delete(name))
   }

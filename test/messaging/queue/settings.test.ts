@@ -169,4 +169,14 @@ for (const [kind, read] of Object.entries(readers))
       assert.equal([seen.sort(), await namesOf(b)], [[0, 1, 2], []])
     }))
 
+test('deleting a queue that does not exist, or deleting it twice, leaves the topic of that name alone', () =>
+  simulate({ peers: 3 }, async ({ peers: [a, b] }) => {
+    await a.topic('orders').publish(1)
+    await b.queue('orders').delete()
+    await a.queue('orders').send(2)
+    await b.queue('orders').delete()
+    await b.queue('orders').delete()
+    assert.is((await a.read('orders'))[0]?.value, 1)
+  }))
+
 test.run()

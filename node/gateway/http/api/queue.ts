@@ -173,11 +173,11 @@ export const queueApi = {
     body: queueRef,
     answers: answer<{ hasRoom: boolean }>('{ hasRoom }'),
   },
-  'POST /v1/queue/open': {
+  'POST /v1/queue/mark': {
     summary: 'Creates a queue unless it exists. Call this before sending to a queue through `/v1/publish`.',
     needs: onQueue('write'),
     isRoutine: true,
-    body: queueRef,
+    body: queueRef.extend({ options: options.default({}) }),
     answers: answer<{ fifo: boolean }>('{ fifo }'),
   },
   'POST /v1/queue/stats': {

@@ -86,7 +86,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     },
     'POST /v1/queue/unpush': async ({ body }) => ({ stopped: await broker.pushes.stop(parseTopic(body.queue)) }),
     'POST /v1/queue/room': async ({ body }) => ({ hasRoom: await queueOf(body).hasRoom() }),
-    'POST /v1/queue/open': async ({ body }) => ({ fifo: (await queueOf(body).open()).settings.type === 'key-shared' }),
+    'POST /v1/queue/mark': async ({ body }) => ({ fifo: (await queueOf(body).open()).settings.type === 'key-shared' }),
     'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
       broker.queue(queue, options).send(valueBytes(value, encoding), how),
