@@ -377,4 +377,20 @@ test('bytes that are not what the codec says become a dead letter', async ({ use
   assert.is((await nothing).done, true)
 })
 
+test('a failover group keeps its order when a client ends its consumer and starts the next at once', async ({
+  use,
+}) => {
+  const { local, remote } = await place(use)
+  await local.topic<number>('jobs').publishMany(numbers(40))
+  const group = remote.topic<number>('jobs').group('work', { type: 'failover', from: 'earliest' })
+  const got: number[] = []
+  while (got.length < 30)
+    for await (const record of group.consume()) {
+      got.push(record.value)
+      await record.ack()
+      break
+    }
+  assert.equal(got, [...got.keys()])
+})
+
 test.run()
