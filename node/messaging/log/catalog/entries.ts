@@ -79,6 +79,11 @@ export const logKind: EntryKind = {
   },
 }
 
+interface EntryIndex {
+  readonly byId: Map<string, string>
+  readonly byName: Map<string, readonly string[]>
+}
+
 export class LogEntries {
   readonly #registry: Registry
   readonly #tell: (entry: Entry) => Promise<void>
@@ -90,8 +95,8 @@ export class LogEntries {
   readonly #byName = new Map<string, readonly LogEntry[]>()
   readonly #byTopic = new Map<TopicName, LogEntry>()
   #asOf: Uint8Array | undefined
-  /** A cache that maps log ids to the names of their registry entries. */
-  readonly #byId = new Map<string, string>()
+  /** The names of the logs' registry entries. Built at the first use, and then kept current by `onEntry`. */
+  #index: EntryIndex | undefined
   readonly #listeners = new Set<() => void>()
 
   /** `tell` sends an entry to the directly connected peers, and resolves when they have it. */
@@ -129,10 +134,8 @@ export class LogEntries {
     const known = this.#byTopic.get(topic)
     if (known !== undefined) return known
     const id = topic.split('.')[1] ?? ''
-    const name = this.#byId.get(id) ?? [...this.#registry.names(logEntries)].find((each) => each.endsWith(`/${id}`))
+    const name = this.#indexed().byId.get(id)
     const entry = name === undefined ? undefined : this.#read(name)
-    if (name !== undefined && entry !== undefined) this.#byId.set(id, name)
-    else this.#byId.delete(id)
     if (entry !== undefined) setBounded(this.#byTopic, topic, entry, limits.topicsMax)
     return entry
   }
@@ -180,8 +183,7 @@ export class LogEntries {
     const isGrowth = name.startsWith(growthEntries)
     const ref = isGrowth ? this.ofTopic(logNameOf(name.split('/')[1] ?? '')) : refOf(name)
     if (ref === undefined) return undefined
-    if (!isGrowth) this.#byId.set(ref.id, name)
-    if (this.isDeleted(ref)) this.#byId.delete(ref.id)
+    if (!isGrowth) this.#reindex(ref, name)
     for (const act of this.#listeners) act()
     return ref
   }
@@ -194,6 +196,28 @@ export class LogEntries {
 
   async remove({ name, id }: LogEntry): Promise<void> {
     await this.#tell(await this.#registry.put(`${logEntries}${name}/${id}`, ''))
+  }
+
+  #indexed(): EntryIndex {
+    if (this.#index !== undefined) return this.#index
+    this.#index = { byId: new Map(), byName: new Map() }
+    for (const entryName of this.#registry.names(logEntries)) {
+      const ref = refOf(entryName)
+      if (ref !== undefined) this.#reindex(ref, entryName)
+    }
+    return this.#index
+  }
+
+  #reindex({ name, id }: Pick<LogEntry, 'name' | 'id'>, entryName: string): void {
+    const { byId, byName } = this.#indexed()
+    const isLive = Boolean(this.#registry.get(entryName)?.value)
+    const others = (byName.get(name) ?? []).filter((each) => each !== entryName)
+    const all = isLive ? [...others, entryName] : others
+    if (all.length > 0) byName.set(name, all)
+    else byName.delete(name)
+    if (isLive && !byId.has(id)) byId.set(id, entryName)
+    if (!isLive && byId.get(id) === entryName) byId.delete(id)
+    this.#byName.delete(name)
   }
 
   #forgetStale(): void {
@@ -210,7 +234,7 @@ export class LogEntries {
     this.#forgetStale()
     const known = this.#byName.get(name)
     if (known !== undefined) return known
-    const entries = [...this.#registry.names(`${logEntries}${name}/`)].flatMap((each) => this.#read(each) ?? [])
+    const entries = (this.#indexed().byName.get(name) ?? []).flatMap((each) => this.#read(each) ?? [])
     entries.sort((a, b) => a.created - b.created || (a.id < b.id ? -1 : 1))
     setBounded(this.#byName, name, entries, limits.topicsMax)
     return entries
