@@ -26,7 +26,7 @@ const planted = [
   },
   {
     name: 'leave-a-lent-message-ready',
-    file: 'node/messaging/queue/log/leader/loans.ts',
+    file: 'node/messaging/lending/leader/loans.ts',
     find: "(offset, 'lent', note, Number.POSITIVE_INFINITY)",
     replace: "(offset, 'ready', note, Number.POSITIVE_INFINITY)",
     workload: 'gateways',

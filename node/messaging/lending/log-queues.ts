@@ -276,10 +276,11 @@ export class LogQueues {
     for (const { writer, settler } of this.#open.values()) await Promise.all([writer.idle(), settler.done()])
   }
 
-  /** Waits a moment for the settlements that the application has not awaited. */
+  /** Waits a moment for the settlements that the application has not awaited, unless a drain has waited. */
   async close(): Promise<void> {
     const settling = [...this.#open.values()].flatMap(({ settler }) => settler.done() ?? [])
-    if (settling.length > 0) await waitAtMost(this.#logs.steady, limits.closingHandOverMs, Promise.allSettled(settling))
+    if (settling.length > 0 && !this.isDraining)
+      await waitAtMost(this.#logs.steady, limits.closingHandOverMs, Promise.allSettled(settling))
     for (const queue of this.#open.values()) queue.close(closedError())
     for (const all of this.#consumers.values()) for (const consumer of all) consumer.end()
     for (const writer of this.#waiting.values()) writer.close(closedError())

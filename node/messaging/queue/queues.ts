@@ -203,7 +203,11 @@ export class Queues {
     const { topicRegistry, stored } = this.#options
     if (!this.rules.catalog.has(name) && (await this.find(name)) === undefined) return
     await stored().forget(name)
-    await ((await this.#hasReaders(name)) ? topicRegistry.deleteQueue(name) : topicRegistry.delete(name))
+    if (!(await this.#hasReaders(name))) return topicRegistry.delete(name)
+    const queue = this.logs.open(name)
+    // The topic must have its copies of the last publishes.
+    if (queue?.log.hadTopic) await queue.announceReader(true)
+    await topicRegistry.deleteQueue(name)
   }
 
   /** Whether a consumer group or a named subscription reads the topic. */

@@ -176,7 +176,7 @@ test('deleting a queue that does not exist, or deleting it twice, leaves the top
     await a.queue('orders').send(2)
     await b.queue('orders').delete()
     await b.queue('orders').delete()
-    assert.is((await a.read('orders'))[0]?.value, 1)
+    assert.equal(valuesOf(await a.read('orders')).sort(), [1, 2])
   }))
 
 test.run()

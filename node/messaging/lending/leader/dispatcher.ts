@@ -129,12 +129,14 @@ export class Dispatcher {
     this.bundler.close()
   }
 
-  /** In an ordered group, no record passes a delayed record, or a record that the previous member still has. */
+  /** In an ordered group, no record passes a delayed record, or a record that another consumer or member still has. */
   #mayServe({ consumer, request: { holder } }: Pull): boolean {
     const { consumers, isOrdered, state } = this.#leader
     if (consumer !== undefined && !consumers.isActive(holder)) return false
     if (!isOrdered) return true
-    return state.index.counts.delayed === 0 && state.held.keys().every((other) => consumers.isSameMember(other, holder))
+    const mayPass = (other: Holder): boolean =>
+      other === holder || (consumers.isSameMember(other, holder) && !consumers.all.has(other))
+    return state.index.counts.delayed === 0 && state.held.keys().every(mayPass)
   }
 
   #serve(request: TakeRequest, consumer: Consumer | Holder | undefined): Promise<Messages & Pick<Taken, 'rival'>> {

@@ -42,7 +42,8 @@ export class Mirror {
     const { isRead = false } = state.facts
     if (isRead ? steadyNow - this.#readAt < limits.queueReaderMs : host.topicEndOf(queue.name) === undefined) return
     this.#readAt = steadyNow
-    if (host.hasDurableReaders(queue.name) !== isRead) state.learn({ isRead: !isRead })
+    // A topic that was there first keeps getting its publishers' records, even while nobody reads it.
+    if ((queue.hadTopic || host.hasDurableReaders(queue.name)) !== isRead) state.learn({ isRead: !isRead })
   }
 
   copy(): void {
