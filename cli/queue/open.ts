@@ -1,6 +1,6 @@
 /** Opens queues for commands. */
-import type { Peer, Queue, QueueSummary } from '../../node/index.ts'
-import { type Opened, type PlaceOptions, withPeer } from '../connect/open.ts'
+import { type InventoryQueue, limits, type Peer, type Queue, type QueueSummary } from '../../node/index.ts'
+import { type Opened, type PlaceOptions, warn, withPeer } from '../connect/open.ts'
 import { discover, notFound } from '../noun/existing.ts'
 import { type SettingOptions, settingsIn } from './settings.ts'
 
@@ -17,9 +17,17 @@ export function withQueue<R>(
   act: Act<R>,
   wish: { isPatient?: boolean; stop?: AbortSignal } = {},
 ): Promise<R> {
-  const withIt = async (opened: Opened, stop: AbortSignal) =>
-    act(await openQueue(opened.peer, name, options), opened, stop)
+  const withIt = async (opened: Opened, stop: AbortSignal) => {
+    await warnOfTopic(opened.peer, name)
+    return act(await openQueue(opened.peer, name, options), opened, stop)
+  }
   return withPeer(options, withIt, wish.stop, wish.isPatient)
+}
+
+async function warnOfTopic(peer: Peer, name: string): Promise<void> {
+  const topic = (await peer.topics()).find((each) => each.name === name)
+  if (topic === undefined || topic.kinds !== undefined || (topic.records === 0 && topic.held !== 'none')) return
+  warn(`${name} is a topic. A queue of that name gets copies of its records, and its publishes then need a majority`)
 }
 
 /** Rejects with `InvalidOption` if there is no such queue, so that a mistyped name does not pass for an empty queue. */
@@ -38,9 +46,11 @@ export async function findsQueue(peer: Peer, name: string, stop: AbortSignal): P
 /** A dead-letter queue counts even before its first dead letter has created it. */
 async function isQueue(peer: Peer, name: string): Promise<boolean> {
   const isMeant = (queue: QueueSummary) => queue.name === name || queue.settings.deadLetter === name
-  if ((await peer.queues()).some(isMeant)) return true
+  const isStored = ({ storedName }: InventoryQueue) => storedName === name
+  const listed = await peer.queues()
+  if (listed.some(isMeant)) return true
   // The list of queues may be cut short.
-  if ((await peer.topics()).some((topic) => topic.name === name && topic.kinds !== undefined)) return true
+  if (listed.length >= limits.groupsListedMax) return (await peer.inventory()).queues.some(isStored)
   const bindings = (await peer.exchanges()).flatMap((exchange) => exchange.bindings)
   return bindings.some((binding) => binding.to === 'queue' && binding.name === name)
 }

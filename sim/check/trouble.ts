@@ -42,6 +42,6 @@ export function relayStopsOf({ plan, history }: Recorded): { peer: string; from:
   })
 }
 
-export function isPause(event: FaultEvent): event is Extract<FaultEvent, { peer: string }> {
+function isPause(event: FaultEvent): event is Extract<FaultEvent, { peer: string }> {
   return flagsOf(event).disturbs === 'process' && 'peer' in event
 }

@@ -28,7 +28,7 @@ export function checkDeadLetter(topic: TopicName, asked: string | undefined): To
   if (deadLetter !== topic) return deadLetter
   throw invalidOption(
     'deadLetter',
-    'is the topic itself, so dead letters would be redelivered for ever: choose another topic',
+    'is the source itself, so dead letters would be redelivered for ever: choose another queue',
   )
 }
 
