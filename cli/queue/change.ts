@@ -5,7 +5,7 @@ import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { mayDelete } from '../input/confirm.ts'
 import { noteCreated, reportDeleted, requireSameSettings } from '../noun/existing.ts'
 import { countOf, note, table, write, writeJson } from '../output.ts'
-import { type ByteQueue, openQueue, type QueueCommandOptions, withExistingQueue } from './open.ts'
+import { type ByteQueue, openQueue, type QueueCommandOptions, warnOfTopic, withExistingQueue } from './open.ts'
 import { settingRows, settingsIn, settingsOf } from './settings.ts'
 
 type DeleteOptions = PlaceOptions & { yes?: boolean }
@@ -21,6 +21,7 @@ export async function create(name: string, options: QueueCommandOptions): Promis
     const asked = settingsIn(options)
     const isNew = !(await peer.queues()).some((queue) => queue.name === name)
     const queue = await openQueue(peer, name)
+    if (isNew) await warnOfTopic(peer, name)
     if (isNew) await queue.configure({ ...creation, ...asked })
     const settings = await settingsOf(queue)
     if (!isNew) requireSameSettings('queue', name, asked, { ...unset, ...settings })

@@ -24,7 +24,7 @@ export function withQueue<R>(
   return withPeer(options, withIt, wish.stop, wish.isPatient)
 }
 
-async function warnOfTopic(peer: Peer, name: string): Promise<void> {
+export async function warnOfTopic(peer: Peer, name: string): Promise<void> {
   const topic = (await peer.topics()).find((each) => each.name === name)
   if (topic === undefined || topic.kinds !== undefined || (topic.records === 0 && topic.held !== 'none')) return
   warn(`${name} is a topic. A queue of that name gets copies of its records, and its publishes then need a majority`)

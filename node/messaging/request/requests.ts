@@ -178,7 +178,7 @@ export class Requests {
       }
       tried.add(peer)
       calling.loads.set(peer, (calling.loads.get(peer) ?? 0) + 1)
-      const reply = await this.#ask(peer, { ...call, attempt, leftMs: endsAt - steady.now() }, over)
+      const reply = await this.#ask(peer, { ...call, attempt }, endsAt, over)
       calling.loads.set(peer, (calling.loads.get(peer) ?? 1) - 1)
       const { outcome, reason = '', data = new Uint8Array(0) } = reply ?? {}
       if (outcome === 'answered') return data
@@ -192,14 +192,21 @@ export class Requests {
   }
 
   /** Resolves with undefined if the responder's peer has failed or has stopped answering. */
-  async #ask(peer: PeerId, first: Call, over: AbortSignal): Promise<Reply | undefined> {
+  async #ask(peer: PeerId, first: Omit<Call, 'leftMs'>, endsAt: number, over: AbortSignal): Promise<Reply | undefined> {
     const { calls, steady } = this.#options
     for (let call = first; !over.aborted; call = { ...first, headers: undefined, data: undefined }) {
       const attempt = new AbortController()
       const sendingMs = (call.data?.length ?? 0) / limits.requestBytesPerMs
       this.#attempts.set(attempt, { peer, until: steady.now() + 2 * limits.requestProgressMs + sendingMs })
       this.#watching ??= steady.every(lookMs, () => this.#watch())
-      const reply = await calls.call(peer, requestCalls, call, attempt.signal)
+      // The call may have to wait for a connection, so the time that is left is read when the call is sent.
+      const timed = {
+        ...call,
+        get leftMs(): number {
+          return endsAt - steady.now()
+        },
+      }
+      const reply = await calls.call(peer, requestCalls, timed, attempt.signal)
       this.#attempts.delete(attempt)
       if (reply === undefined) setRecent(this.#failedAt, peer, steady.now(), limits.requestFailedPeersMax)
       else this.#heardAt.set(peer, steady.now())

@@ -160,9 +160,10 @@ export class Consumer {
   async #extend(record: GroupRecord<unknown>, delivery: GroupDelivery): Promise<number> {
     const ms = 2 * this.#holdMs
     try {
+      const until = this.#now + ms
       await record.extend(ms)
-      delivery.until = this.#now + ms
-      return 0.9 * ms
+      delivery.until = until
+      return 0.9 * Math.max(0, until - this.#now)
     } catch (error) {
       ifRefused(error)
       return 0

@@ -257,7 +257,8 @@ export class QueueLeader {
         for (let offset = first; offset < first + count; offset++) {
           const reason = this.loans.settle(act, offset)
           // The first copy of the request may have settled the message.
-          const isOwnWork = isRepeat && verb !== 'extend' && (reason === 'settled' || verb === 'nack')
+          const mayHaveReturned = verb === 'nack' && !this.state.isRevoked(offset, act.token)
+          const isOwnWork = isRepeat && verb !== 'extend' && (reason === 'settled' || mayHaveReturned)
           if (reason !== undefined && !isOwnWork) lost.push([at, offset, reason])
         }
       }
