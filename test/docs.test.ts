@@ -168,7 +168,7 @@ test(
       `shares ${shares}`,
     )
     assert.match(out, new RegExp(`^ *${flightCount}\n`, 'm'))
-    assert.match(out, /flights +work +shared +\d +0 /)
+    assert.match(out, /flights +work +shared +\d +- +0 /)
   },
   { deadlineMs: 120_000 + flightCount * 10 },
 )

@@ -32,7 +32,10 @@ test(
           .length
       }
       assert.is(await fetch(0), 0)
-      for (const epoch of [1, 2, 3]) {
+      // The first fetch can end before the member has joined on every partition.
+      await world.sleep(5_000)
+      assert.is(await fetch(1), 0)
+      for (const epoch of [2, 3, 4]) {
         await world.sleep(1_000)
         for (const partition of [0, 1, 2]) await log((jobs) => jobs.append('job', { partition }))
         await world.sleep(1_000)

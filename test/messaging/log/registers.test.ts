@@ -7,7 +7,7 @@ import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('log')
-const bytes = (text: string) => Buffer.from(text)
+const bytes = (text: string) => new TextEncoder().encode(text)
 const topic = '$logs.test.0' as TopicName
 
 test('a register is what was committed last, and a lost lead takes the others back', () => {
