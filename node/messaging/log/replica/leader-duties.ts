@@ -50,10 +50,12 @@ export class LeaderDuties {
   tick(lead: Lead): void {
     const { clock, me, isAlive, isLeaving, isLowOnDisk, send, ranked, desiredVoters } = this.#options
     const now = clock.now()
-    const { voters, term } = lead.opening as Opening
+    const { voters, before, term } = lead.opening as Opening
     const isThere = (voter: ReplicaId) => voter === me || isAlive(voter)
     this.#partition.requestCopies()
-    if (!isMajority(voters, isThere)) {
+    // A change of voters also needs a majority of the previous voters.
+    const mayOpen = lead.isOpeningCommitted || before.length === 0 || isMajority(before, isThere)
+    if (!mayOpen || !isMajority(voters, isThere)) {
       this.#campaign.silentSince ??= now
       if (now - this.#campaign.silentSince >= limits.logLeaseMs) this.#options.stepDown()
       return
