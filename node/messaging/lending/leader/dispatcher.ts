@@ -110,10 +110,14 @@ export class Dispatcher {
     const pulls = all.filter((pull) => this.#mayServe(pull)).sort((a, b) => turnOf(a) - turnOf(b))
     for (const pull of pulls) this.#findFollowers(pull)
     for (const pull of pulls) this.#giveReserved(pull)
+    // If there is enough for all, a large request gets consecutive messages, which are stored and settled as one run.
+    const isEnough = counts.ready >= pulls.reduce((sum, { request }) => sum + request.max, 0)
+    const takesAll = ({ consumer, request }: Pull) =>
+      consumer === undefined || (isEnough && request.max >= limits.groupBusyRecords)
     const ranks = Map.groupBy(pulls, ({ consumer }) => consumer?.priority ?? 0)
     for (const [priority, equals] of [...ranks].sort(([a], [b]) => b - a)) {
       let left = consumers.isOutranked(priority) ? equals.filter(({ consumer }) => consumer === undefined) : equals
-      while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull))
+      while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull, takesAll(pull)))
     }
     for (const pull of pulls) this.#giveFollowers(pull)
     this.#tell(pulls.filter(({ request }) => request.peeks))
@@ -189,8 +193,8 @@ export class Dispatcher {
     return result.promise
   }
 
-  /** A consumer gets one message in each turn, and a poll gets all that it wants. Returns whether to go on. */
-  #takeTurn(pull: Pull): boolean {
+  /** Gives the request one message, or all that it wants. Returns whether to go on. */
+  #takeTurn(pull: Pull, takesAll: boolean): boolean {
     const { state, settings, isFifo } = this.#leader
     do {
       const offset = hasRoom(pull) ? pull.selection?.ready.take(settings.strictPriority === true) : undefined
@@ -210,7 +214,7 @@ export class Dispatcher {
       if (!this.#give(owner, offset) || lane === undefined) continue
       if (isFifo && pull.request.runs) this.#giveRun(pull, lane, offset)
       if (!isFifo && owner.consumer !== undefined) this.#keep(owner, lane, offset)
-    } while (pull.consumer === undefined)
+    } while (takesAll)
     return true
   }
 
