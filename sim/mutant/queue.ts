@@ -94,8 +94,8 @@ export const queueMutants: Mutant[] = [
   {
     name: 'ask-for-ever',
     file: 'node/messaging/request/requests.ts',
-    find: 'leftMs: endsAt - steady.now()',
-    replace: 'leftMs: 1_000_000 + endsAt',
+    find: 'return endsAt - steady.now()',
+    replace: 'return 1_000_000 + endsAt',
     breaks: 'G7',
     workload: 'request',
     why: 'what its asker has given up is worked on all the same',
