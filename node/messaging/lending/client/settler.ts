@@ -17,7 +17,9 @@ class QueueRound extends Round {
   readonly acts: Act[] = []
   readonly hurried: [Holder, number][] = []
   readonly left: Holder[] = []
-  readonly lost = new Map<string, Lost>()
+  /** The acts from this place on are acknowledgements. */
+  acksFrom = 0
+  lost: Map<string, Lost> | undefined
   /** Unlike `ended`, this waits through the times without a leader. */
   readonly sent = Promise.withResolvers<void>()
   /** The outcome of the acts. A lingering round ends, and lets the next round go, before this is known. */
@@ -29,6 +31,8 @@ class QueueRound extends Round {
 
 /** A consumer that acknowledges faster than its leader writes has its acknowledgements written together. */
 const lingeringMax = 2
+/** How many of the latest runs an acknowledgement may continue. */
+const openRunsMax = 32
 
 export class Settler extends Rounds<QueueRound> {
   readonly #queue: LogQueue
@@ -42,18 +46,22 @@ export class Settler extends Rounds<QueueRound> {
     this.#queue = queue
   }
 
-  /** Resolves when the act is committed, or with the reason why its delivery had ended. */
-  async settle(act: Act): Promise<Lost | undefined> {
-    const round = this.#add(act)
-    const key = `${round.acts.length - 1}/${act.offset}`
+  /** Resolves when the act is committed. If its delivery had ended, rejects with the error of `onLost`. */
+  settle(act: Act, onLost: (reason: Lost) => Error): Promise<void> {
+    const round = this.#open()
+    const at = this.#add(round, act)
     round.isPatient = false
-    await round.committed.promise
-    return round.lost.get(key)
+    return round.committed.promise.then(() => {
+      const reason = round.lost?.get(`${at}/${act.offset}`)
+      if (reason !== undefined) throw onLost(reason)
+    })
   }
 
   /** For callers that do not ask whether the delivery had ended. */
   settlePatiently(act: Act): Promise<void> {
-    return lingering(this.#add(act).committed.promise, this.#flush)
+    const round = this.#open()
+    this.#add(round, act)
+    return lingering(round.committed.promise, this.#flush)
   }
 
   override done(): Promise<void> | undefined {
@@ -79,22 +87,25 @@ export class Settler extends Rounds<QueueRound> {
     return this.#lastReturn?.sent.promise
   }
 
-  #add(act: Act): QueueRound {
+  /** Returns the place of the act in the round. */
+  #add(round: QueueRound, act: Act): number {
     if (this.#acts >= limits.queueSettlementsMax) {
       const message = `too many acknowledgements are waiting for the leader of ${titleOf(this.#queue.log)}: try again later`
       throw new GrapevineError('QueueFull', message, { limitBytes: 0 })
     }
-    const round = this.#open()
-    const last = round.acts.at(-1)
-    const { verb, offset, token, ms, evenIfReturned } = act
-    const isAlike = last?.verb === verb && last.token === token && last.ms === ms
-    if (isAlike && last.evenIfReturned === evenIfReturned && last.offset + last.count === offset) last.count++
-    else {
-      round.acts.push(act)
-      this.#acts++
+    const { acts } = round
+    if (act.verb === 'nack' || act.verb === 'unused') this.#lastReturn = round
+    // The consumers of a peer acknowledge in turns, and the order of acknowledgements does not matter.
+    const first = act.verb === 'ack' ? Math.max(round.acksFrom, acts.length - openRunsMax) : acts.length - 1
+    for (let at = acts.length - 1; at >= Math.max(0, first); at--) {
+      const run = acts[at] as Act
+      if (!continues(run, act)) continue
+      run.count++
+      return at
     }
-    if (verb === 'nack' || verb === 'unused') this.#lastReturn = round
-    return round
+    this.#acts++
+    if (act.verb !== 'ack') round.acksFrom = acts.length + 1
+    return acts.push(act) - 1
   }
 
   #open(): QueueRound {
@@ -149,6 +160,11 @@ export class Settler extends Rounds<QueueRound> {
     }
     const { lost, inFlight } = await this.#queue.ask(settleCall, request)
     this.#queue.onInFlight(inFlight)
-    for (const [act, offset, reason] of lost) round.lost.set(`${act}/${offset}`, reason)
+    if (lost.length > 0) round.lost = new Map(lost.map(([act, offset, reason]) => [`${act}/${offset}`, reason]))
   }
+}
+
+function continues(run: Act, { verb, offset, token, ms, evenIfReturned }: Act): boolean {
+  const isNext = run.offset + run.count === offset && run.token === token
+  return isNext && run.verb === verb && run.ms === ms && run.evenIfReturned === evenIfReturned
 }

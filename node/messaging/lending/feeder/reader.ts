@@ -35,7 +35,7 @@ export class GroupReader implements MessageReader {
 
   /** Names the messages by their places in the topic. The consumer's peer reads them from its own replica. */
   async pack(wanted: Iterable<number>, noteOf?: NoteOf): Promise<Packed> {
-    const [offsets, runs, places] = [new Set<number>(), [] as MessageRun[], [] as RecordPlace[]]
+    const [offsets, runs, places] = [[] as number[], [] as MessageRun[], [] as RecordPlace[]]
     let [span, lastNote]: [Span | undefined, Note | undefined] = [undefined, undefined]
     for (const offset of wanted) {
       const note = noteOf?.(offset)
@@ -43,7 +43,7 @@ export class GroupReader implements MessageReader {
       const isInSpan = span !== undefined && offset >= span.offset && offset < endOf(span)
       if (!isInSpan) span = this.#feeder.references.spanAt(offset)
       if (note?.state !== 'lent' || span === undefined) continue
-      offsets.add(offset)
+      offsets.push(offset)
       if (isInSpan && last !== undefined && last.offset + last.count === offset && note === lastNote) last.count++
       else {
         const { attempt, token, firstAt } = note

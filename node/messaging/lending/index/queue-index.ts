@@ -43,6 +43,8 @@ export class QueueIndex<Note> {
   readonly #places = new Map<number, number>()
   readonly #placed = new Map<number, number>()
   #lastPlace = -1
+  /** Most steps touch consecutive messages. */
+  #lastPage: Page<Note> | undefined
 
   get lanes(): number {
     return this.#lanes.size
@@ -54,7 +56,7 @@ export class QueueIndex<Note> {
 
   add(offset: number, { bytes, priority, expires, tenant, lane }: Indexed, standing: Standing, until = 0): void {
     const at = offset % pageSpan
-    const page = getOrAdd(this.#pages, offset - at, (first) => new Page<Note>(first))
+    const page = this.#pageOf(offset) ?? getOrAdd(this.#pages, offset - at, (first) => new Page<Note>(first))
     page.bytes[at] = bytes
     page.priorities[at] = priority
     if (expires !== undefined) page.expires ??= new Float64Array(pageSpan)
@@ -88,9 +90,18 @@ export class QueueIndex<Note> {
     this.wakeAt = Math.min(this.wakeAt, page.wakeAt)
   }
 
+  /** Sets the end of a lent message's visibility timeout. */
+  setTimeout(offset: number, until: number): void {
+    const page = this.#pageOf(offset) as Page<Note>
+    page.until ??= new Float64Array(pageSpan)
+    page.until[offset % pageSpan] = until
+    page.wakeAt = Math.min(page.wakeAt, until)
+    this.wakeAt = Math.min(this.wakeAt, until)
+  }
+
   /** Moves the end of a lent message's visibility timeout. */
   postpone(offset: number, ms: number): void {
-    this.move(offset, 'lent', Math.max(1, (this.#pageOf(offset)?.until?.[offset % pageSpan] ?? 0) + ms))
+    this.setTimeout(offset, Math.max(1, (this.#pageOf(offset)?.until?.[offset % pageSpan] ?? 0) + ms))
   }
 
   /** Changes the standing of a message that is in the index. Undefined removes the message. */
@@ -109,8 +120,8 @@ export class QueueIndex<Note> {
     if (standing !== 'ready' && standing !== 'delayed') this.#unplace(offset)
     if (page.lanes !== undefined && (standing === undefined || standing === 'dying')) page.lanes[at] = undefined
     if (standing === undefined) this.#forget(page, at)
-    if (lane === undefined || wasNew) this.reoffer(offset)
-    else this.#advance(lane)
+    if (lane !== undefined && !wasNew) this.#advance(lane)
+    else if (standing === 'ready') this.reoffer(offset)
   }
 
   /** Puts a message into the selections that match it, if the message may be delivered now. */
@@ -241,7 +252,9 @@ export class QueueIndex<Note> {
   }
 
   #pageOf(offset: number): Page<Note> | undefined {
-    return this.#pages.get(offset - (offset % pageSpan))
+    const first = offset - (offset % pageSpan)
+    if (this.#lastPage?.first !== first) this.#lastPage = this.#pages.get(first)
+    return this.#lastPage
   }
 
   isOffered(selection: Selection, offset: number): boolean {
@@ -283,7 +296,9 @@ export class QueueIndex<Note> {
 
   #forget(page: Page<Note>, at: number): void {
     if (page.notes !== undefined) page.notes[at] = undefined
-    if (--page.size === 0) this.#pages.delete(page.first)
     this.size--
+    if (--page.size > 0) return
+    this.#pages.delete(page.first)
+    this.#lastPage = undefined
   }
 }

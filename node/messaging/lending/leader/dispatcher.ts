@@ -340,15 +340,19 @@ export class Dispatcher {
     // A commit can take long, and so can the repeat of a request. A message that has expired since then stays here.
     const expiredBy = leader.logs.clock.now() - limits.queueImmediateMs
     const isDue = (offset: number): boolean => isOurs(offset) && state.index.expiryOf(offset) > expiredBy
-    let packed = new Set<number>()
+    let packed: readonly number[] = []
     try {
       const found = await reader.pack(offsets.values().filter(isDue), (offset) => state.index.noteOf(offset))
       packed = found.offsets
       return found.messages
     } finally {
       leader.act(() => {
-        for (const offset of offsets.filter(isOurs)) {
-          if (packed.has(offset)) loans.start(offset)
+        let next = 0
+        for (const offset of offsets) {
+          const isPacked = packed[next] === offset
+          if (isPacked) next++
+          if (!isOurs(offset)) continue
+          if (isPacked) loans.start(offset)
           else loans.unlend(offset)
         }
       })

@@ -17,7 +17,8 @@ export type NoteOf = (offset: number) => Note | undefined
 
 export interface Packed {
   readonly messages: Messages
-  readonly offsets: Set<number>
+  /** The messages that were packed, in the order in which they were wanted. */
+  readonly offsets: readonly number[]
 }
 
 /** What the leader of a queue and the leader of a group both read. */
@@ -57,7 +58,7 @@ export class Reader {
   /** Encodes as many of the messages as fit into one response. */
   async pack(wanted: Iterable<number>, noteOf?: NoteOf): Promise<Packed> {
     const body = new BodyBuilder()
-    const offsets = new Set<number>()
+    const offsets: number[] = []
     const runs: MessageRun[] = []
     let bytes = 0
     let lastNote: Note | undefined
@@ -69,7 +70,7 @@ export class Reader {
       bytes += record.length
       if (last !== undefined && bytes > 2 * limits.queueResponseBytes) return 'stop'
       body.addValue(nothing, record, record.length + 4)
-      offsets.add(offset)
+      offsets.push(offset)
       const { time } = head.fields
       const { attempt = 0, token = 0, firstAt = 0, isOvertaken = false } = note ?? {}
       if (last?.time === time && last.offset + last.count === offset && note === lastNote) last.count++
