@@ -112,6 +112,12 @@ export class Loans implements RecordHandler<Loan> {
     return this.#settleOnce(loan, 'extend', ms)
   }
 
+  /** Starts the visibility timeout of a message again, before the application gets the message. */
+  renew(loan: Loan, ms: number): void {
+    loan.until = this.#queue.logs.steady.now() + ms
+    this.#settleInBackground(loan, 'extend', ms)
+  }
+
   returnUnused(loan: Loan): void {
     this.#settleInBackground(loan, 'unused')
   }
@@ -134,22 +140,23 @@ export class Loans implements RecordHandler<Loan> {
     }
   }
 
-  async settle(delivery: DeliveryId & Partial<Loan>, verb: Verb, ms = 0, evenIfReturned = false): Promise<void> {
+  /** Throws `QueueFull`. */
+  settle(delivery: DeliveryId & Partial<Loan>, verb: Verb, ms = 0, evenIfReturned = false): Promise<void> {
     const { settler, logs } = this.#queue
     const { index, term } = delivery
     const held = this.#held.get(index)
     const loan = held?.term === term ? held : undefined
-    const settling = settler.settle({ verb, offset: index, count: 1, token: term, ms, evenIfReturned })
+    const settling = settler.settle({ verb, offset: index, count: 1, token: term, ms, evenIfReturned }, (reason) => {
+      delivery.lost = reason
+      if (loan !== undefined) this.#free(loan)
+      return this.#lost(delivery, reason)
+    })
     if (loan !== undefined && verb !== 'extend') this.#free(loan)
     else if (loan !== undefined) {
       loan.until = logs.steady.now() + ms
       this.#wakeAt = Math.min(this.#wakeAt, loan.until)
     }
-    const lost = await settling
-    if (lost === undefined) return
-    delivery.lost = lost
-    if (loan !== undefined) this.#free(loan)
-    throw this.#lost(delivery, lost)
+    return settling
   }
 
   /** Ends the loan of a message that a commit has acknowledged. */
@@ -190,8 +197,9 @@ export class Loans implements RecordHandler<Loan> {
     return leaseLost(this.#queue.log.group?.name ?? queueGroup, delivery.origin ?? delivery, reason, undefined)
   }
 
-  #settleInBackground(loan: Loan, verb: Verb): void {
-    this.#settleOnce(loan, verb).catch(this.#queue.logs.clock.tasks.reporting('return a message', settleErrors))
+  #settleInBackground(loan: Loan, verb: Verb, ms = 0): void {
+    const settle = async (): Promise<void> => this.#settleOnce(loan, verb, ms)
+    settle().catch(this.#queue.logs.clock.tasks.reporting('return a message', settleErrors))
   }
 
   #free(loan: Loan): void {

@@ -19,6 +19,9 @@ import type { LogQueue } from './queue.ts'
 
 type Wanted = Omit<TakeRequest, 'isRepeat' | 'sentAt'>
 
+/** If the wait for a group's records uses up more of their visibility timeout than this, the timeout starts again. */
+const fetchShareMax = 0.01
+
 export class Take {
   /** Resolves with undefined if the response was late. Rejects with `GroupInUse`, and for a poll with `NoMajority`. */
   readonly result: Promise<Lent[] | undefined>
@@ -63,11 +66,17 @@ export class Take {
     if (taken.skipped !== undefined) queue.onSkipped(taken.skipped)
     this.isReady = taken.isReady === true
     if (taken.rival !== undefined) throw inUse(queue.log, taken.rival)
+    const answeredAt = queue.logs.steady.now()
     const lent = queue.batches === undefined ? this.#open(taken) : await this.#find(taken, queue.batches)
     if (lent === undefined) return undefined
-    if (lent.length === 0 || (this.#isFresh(taken) && !this.#isCancelled)) return lent
-    for (const { delivery } of lent) queue.loans.returnUnused(delivery)
-    return undefined
+    if (lent.length === 0) return lent
+    if (!this.#isFresh(taken) || this.#isCancelled) {
+      for (const { delivery } of lent) queue.loans.returnUnused(delivery)
+      return undefined
+    }
+    if (queue.logs.steady.now() - answeredAt > taken.visibilityMs * fetchShareMax)
+      for (const { delivery } of lent) queue.loans.renew(delivery, taken.visibilityMs)
+    return lent
   }
 
   async #ask(): Promise<Taken> {
