@@ -90,6 +90,8 @@ export interface PartitionOptions {
   desiredVoters(voters: readonly ReplicaId[]): readonly ReplicaId[]
   /** See `VoterChoice.witnesses`. */
   witnesses(): readonly ReplicaId[] | undefined
+  /** Whether a confirmation needs two members, of which this peer is not one. */
+  readonly needsTwoOthers?: () => boolean
   /** Returns the voters with which a new partition begins. */
   foundingVoters(): readonly ReplicaId[]
   /** Whether the leader may now hand over to a better replica. Such transfers are spread over time. */
@@ -340,7 +342,7 @@ export class Partition implements Replica {
   }
 
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
-    if (this.#lead?.hasRoom !== true) return false
+    if (this.#lead === undefined || !this.#mayWrite(this.#lead)) return false
     const verdict = this.#admission.judge(append, this.stored, this.#blockage)
     this.#lead.append(verdict?.admitted ?? append, onOutcomes)
     for (const subject of verdict?.stopped ?? []) this.#lead.turns.revoke(subject)
@@ -351,13 +353,13 @@ export class Partition implements Replica {
   }
 
   setRegister(request: RegisterRequest, onCommitted: (register: Register | undefined) => void): boolean {
-    if (this.#lead?.hasRoom !== true) return false
+    if (this.#lead === undefined || !this.#mayWrite(this.#lead)) return false
     this.#lead.setRegister(request, onCommitted)
     return true
   }
 
   setRegisters(values: ReadonlyMap<string, Uint8Array>): boolean {
-    if (this.#lead?.hasRoom !== true) return false
+    if (this.#lead === undefined || !this.#mayWrite(this.#lead)) return false
     this.#lead.setRegisters(values)
     return true
   }
@@ -523,6 +525,11 @@ export class Partition implements Replica {
     this.#stepDown()
     await this.#loader.close()
     await this.#campaign.saves.idle
+  }
+
+  /** With a sole voter, the leader's copy is one of two. A leader whose copy does not count must hand over first. */
+  #mayWrite({ hasRoom, opening }: Lead): boolean {
+    return hasRoom && (opening?.voters.length !== 1 || !this.#options.needsTwoOthers?.())
   }
 
   #electors(): ReplicaId[] {

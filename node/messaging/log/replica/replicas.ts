@@ -267,6 +267,7 @@ export class Replicas {
       },
       desiredVoters: (voters) => this.desiredVoters(topic, voters),
       witnesses: () => this.#voterChoice.witnesses(this.#logs.copies.wanted(topic)),
+      needsTwoOthers: this.#needsTwoOthers,
       sendBatch: (...sending) => sync.sendToCarriers(...sending),
       announce: (batch, sent) => sync.announce(batch, sent),
       fetch: () => this.#fetch(topic),
@@ -318,6 +319,11 @@ export class Replicas {
     const partition = this.partitions.get(topic)
     if (entry !== undefined && isInternal(entry)) return 'urgent'
     return partition?.isLeading || (partition?.isVoter && partition.lacksDisks) ? 'needed' : 'bulk'
+  }
+
+  readonly #needsTwoOthers = (): boolean => {
+    const { isNeeded, ownDisks } = this.#options.secondDisk
+    return isNeeded && ownDisks === 0
   }
 
   #ageNow(): number {
