@@ -33,6 +33,8 @@ export interface Subject<Request, Answer> {
 interface Pending {
   readonly peer: PeerId
   readonly message: CallMessage
+  /** Called before each attempt to send the request. */
+  readonly onSend: (() => void) | undefined
   settle(body: unknown): void
 }
 
@@ -61,7 +63,13 @@ export class Calls {
    * Sends a request, and connects to the peer first if necessary. Resolves with the response. Resolves with undefined
    * if the peer could not handle the request, or when `signal` aborts.
    */
-  async call<R, A>(peer: PeerId, subject: Subject<R, A>, request: R, signal: AbortSignal): Promise<A | undefined> {
+  async call<R, A>(
+    peer: PeerId,
+    subject: Subject<R, A>,
+    request: R,
+    signal: AbortSignal,
+    onSend?: () => void,
+  ): Promise<A | undefined> {
     if (signal.aborted || this.#isClosed) return undefined
     const { me, random, clock } = this.#options
     if (peer === me) return (await this.#answer(subject.name, request)) as A | undefined
@@ -71,13 +79,14 @@ export class Calls {
     const { promise, resolve } = Promise.withResolvers<unknown>()
     const giveUp = () => resolve(undefined)
     const message = { id, subject: subject.name, body: request }
-    this.#pending.set(id, { peer, message, settle: resolve })
+    const pending = { peer, message, onSend, settle: resolve }
+    this.#pending.set(id, pending)
     signal.addEventListener('abort', giveUp)
     this.#dialling ??= clock.every(limits.backoffMsMin, () => this.#dial())
     const friends = this.#options.friends()
     friends.reach(peer)
     const link = friends.linkTo(peer)
-    if (link !== undefined) this.#frames.send(link, message, () => this.#pending.has(id))
+    if (link !== undefined) this.#send(link, id, pending)
     const body = await promise
     signal.removeEventListener('abort', giveUp)
     this.#pending.delete(id)
@@ -90,8 +99,7 @@ export class Calls {
   }
 
   onLink(link: Link): void {
-    for (const [id, { peer, message }] of this.#pending)
-      if (peer === link.peer) this.#frames.send(link, message, () => this.#pending.has(id))
+    for (const [id, pending] of this.#pending) if (pending.peer === link.peer) this.#send(link, id, pending)
   }
 
   /** Handles an incoming request or response. Throws `WireError` if the message is malformed. */
@@ -112,6 +120,11 @@ export class Calls {
     this.#isClosed = true
     this.#dialling?.cancel()
     for (const { settle } of this.#pending.values()) settle(undefined)
+  }
+
+  #send(link: Link, id: number, { message, onSend }: Pending): void {
+    onSend?.()
+    this.#frames.send(link, message, () => this.#pending.has(id))
   }
 
   /** Runs the handler. Resolves with undefined if it fails, or if nothing here serves the subject. */

@@ -167,7 +167,8 @@ export class Requests {
     const topic = call.topic as TopicName
     const tried = new Set<PeerId>()
     if (this.#peersOf(topic).length === 0) await refreshRegistry()
-    for (let [attempt, wasAnnounced] = [1, false]; ; ) {
+    const counted = { ...call, attempt: 1 }
+    for (let wasAnnounced = false; ; ) {
       over.throwIfAborted()
       const peer = this.#pick(topic, calling, tried)
       if (peer === undefined) {
@@ -178,7 +179,7 @@ export class Requests {
       }
       tried.add(peer)
       calling.loads.set(peer, (calling.loads.get(peer) ?? 0) + 1)
-      const reply = await this.#ask(peer, { ...call, attempt }, endsAt, over)
+      const reply = await this.#ask(peer, counted, endsAt, over)
       calling.loads.set(peer, (calling.loads.get(peer) ?? 1) - 1)
       const { outcome, reason = '', data = new Uint8Array(0) } = reply ?? {}
       if (outcome === 'answered') return data
@@ -187,17 +188,22 @@ export class Requests {
       if (outcome === 'declined' || outcome === 'busy') continue
       // The handler may have run, so from now on only the timeout ends the request.
       wasAnnounced = true
-      attempt++
+      counted.attempt++
     }
   }
 
-  /** Resolves with undefined if the responder's peer has failed or has stopped answering. */
+  /**
+   * Resolves with undefined if the responder's peer has failed or has stopped answering. A request that is sent again
+   * on a new connection may reach a new process, so this counts it as a further attempt in `first`.
+   */
   async #ask(peer: PeerId, first: Omit<Call, 'leftMs'>, endsAt: number, over: AbortSignal): Promise<Reply | undefined> {
     const { calls, steady } = this.#options
     for (let call = first; !over.aborted; call = { ...first, headers: undefined, data: undefined }) {
       const attempt = new AbortController()
       const sendingMs = (call.data?.length ?? 0) / limits.requestBytesPerMs
-      this.#attempts.set(attempt, { peer, until: steady.now() + 2 * limits.requestProgressMs + sendingMs })
+      const wait = (): unknown =>
+        this.#attempts.set(attempt, { peer, until: steady.now() + 2 * limits.requestProgressMs + sendingMs })
+      wait()
       this.#watching ??= steady.every(lookMs, () => this.#watch())
       // The call may have to wait for a connection, so the time that is left is read when the call is sent.
       const timed = {
@@ -206,7 +212,12 @@ export class Requests {
           return endsAt - steady.now()
         },
       }
-      const reply = await calls.call(peer, requestCalls, timed, attempt.signal)
+      let sends = 0
+      const onSend = (): void => {
+        if (sends++ > 0 && call === first) timed.attempt = ++first.attempt
+        wait()
+      }
+      const reply = await calls.call(peer, requestCalls, timed, attempt.signal, onSend)
       this.#attempts.delete(attempt)
       if (reply === undefined) setRecent(this.#failedAt, peer, steady.now(), limits.requestFailedPeersMax)
       else this.#heardAt.set(peer, steady.now())

@@ -302,4 +302,25 @@ test('a request keeps a header of any name, and what is no text is refused by na
     assert.match(refused.message, 'a Map')
   }))
 
+test('a responder that restarts gets the request as a second attempt, and has its full time', () =>
+  simulate({ peers: 2 }, async (world) => {
+    const [asker, responder] = world.peers
+    const attempts = []
+    responder.run((peer) => {
+      peer.topic('slow').respond(async (_, { attempt }) => {
+        attempts.push(attempt)
+        await world.sleep(3_000)
+        return attempt
+      })
+    })
+    await world.sleep(5_000)
+    const asking = asker.request('slow', 1)
+    await world.sleep(1_000)
+    await responder.crash('power')
+    await world.sleep(1_000)
+    await responder.restart()
+    assert.ok((await asking) > 1)
+    assert.equal(attempts, [1, await asking])
+  }))
+
 test.run()
