@@ -41,7 +41,11 @@ export function serveCalls(logs: LogContext, leaderOf: (partition: Replica) => Q
     return note?.attempt ? { latest: { attempt: note.attempt, token: note.token, isOver: note.state !== 'lent' } } : {}
   })
   serve(calls.browseCall, async (leader, { from, max }) => {
-    const { index } = leader.state
+    const { state, partition } = leader
+    const { index } = state
+    // An empty page must mean an empty queue, also just after a count.
+    if (leader.isMigrating) return undefined
+    if (partition.end > partition.committedEnd) await new Promise<void>((resolve) => partition.confirm(resolve))
     const offsets = leader.act(() => index.offsets(from).filter((offset) => index.standingOf(offset) !== 'dying'))
     return { end: leader.committedEnd, ...(await leader.reader.pack(offsets.take(max))).messages }
   })

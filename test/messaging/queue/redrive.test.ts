@@ -57,4 +57,17 @@ test('a record says when it was received for the first time, on each peer and af
     }
   }))
 
+test('browsing finds what a count has just found, also before its commit', () =>
+  simulate({ peers: 3 }, async (world) => {
+    for (const peer of world.peers) await peer.queue('jobs').stats()
+    for (const [at, one] of world.peers.entries())
+      for (const other of world.peers.slice(at + 1)) await world.link(one, other, { delayMs: 100 })
+    for (const [at, peer] of world.peers.entries()) {
+      const sending = peer.queue('jobs').send(at)
+      while ((await peer.queue('jobs').stats()).ready <= at) await world.sleep(1)
+      assert.is((await peer.queue('jobs').browse()).length, at + 1)
+      await sending
+    }
+  }))
+
 test.run()
