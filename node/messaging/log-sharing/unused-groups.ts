@@ -21,7 +21,8 @@ export class UnusedGroups {
   }
 
   onLeader(topic: TopicName): void {
-    if (this.#logs.partition(topic)?.isLeading) this.#led.set(topic, undefined)
+    const isQueue = this.#logs.entries.ofTopic(topic)?.queue !== undefined
+    if (!isQueue && this.#logs.partition(topic)?.isLeading) this.#led.set(topic, undefined)
     else this.#led.delete(topic)
   }
 

@@ -453,6 +453,7 @@ export class ReplicaPlacement {
 
   #remindKeepers(): void {
     const { presence, sync, me } = this.#options
+    if (presence.size === 0) return
     for (const topic of presence.unlisted())
       for (const peer of this.#keepers.top(topic))
         if (peer !== me && !sync.isHolder(peer, topic)) this.#keepers.request(peer, topic, false)

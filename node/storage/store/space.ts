@@ -2,6 +2,7 @@
  * Watches the free space of the disk, and decides which writes may use what is left. See docs/internals/store.md, "A
  * full disk".
  */
+
 import { singleFlight } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
@@ -9,6 +10,7 @@ import type { Clock, DiskRoom, Timer } from '../../base/ports.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
 import type { Batch } from '../../base/wire/head.ts'
+import { paced } from '../feed/paced.ts'
 
 /**
  * - `bulk`: records that the cluster can store elsewhere. They are refused while the disk is tight.
@@ -43,12 +45,15 @@ export class DiskSpace {
   readonly #options: SpaceOptions
   readonly #listeners = new Set<() => void>()
   readonly #timer: Timer | undefined
+  readonly #countBytes: () => number | undefined
+  #storedBytes = 0
   #writtenBytes = 0
   #overQuota: Timer | undefined
 
   constructor(options: SpaceOptions) {
     const { room, clock } = options
     this.#options = options
+    this.#countBytes = paced(clock, () => options.storedBytes())
     this.#timer = room && clock.every(limits.diskMeasureMs, () => clock.tasks.run('watch the disk', this.#tend(room)))
   }
 
@@ -110,7 +115,8 @@ export class DiskSpace {
 
   /** A larger backlog needs more acknowledgements before its first file can be removed. */
   get #reserveBytes(): number {
-    const share = this.#options.storedBytes() * limits.diskReserveShare
+    this.#storedBytes = this.#countBytes() ?? this.#storedBytes
+    const share = this.#storedBytes * limits.diskReserveShare
     return Math.min(limits.diskReserveBytesMax, Math.max(limits.diskReserveBytesMin, share))
   }
 

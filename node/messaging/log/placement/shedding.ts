@@ -17,6 +17,8 @@ import { isSameSet } from './placements.ts'
 
 /** How many copies are checked concurrently. */
 const atOnce = 100
+/** Each check visits every copy, so a peer with thousands of them checks less often. */
+const restMsPerReplica = 2
 
 export class Shedding {
   readonly #logs: ReplicatedLogs
@@ -35,7 +37,8 @@ export class Shedding {
 
   tick(): void {
     const { steady, clock } = this.#logs
-    if (this.#isChecking || steady.now() - this.#checkedAt < limits.logShedMs) return
+    const restMs = Math.max(limits.logShedMs, restMsPerReplica * this.#logs.replicas.partitions.size)
+    if (this.#isChecking || steady.now() - this.#checkedAt < restMs) return
     this.#isChecking = true
     const checking = this.#checkAll().finally(() => {
       this.#isChecking = false
