@@ -20,7 +20,7 @@ const seconds = 8
 const place = (name) => join(import.meta.dirname, name)
 
 async function setUp(tools, protocols, lifetime = seconds) {
-  const provider = await providerOf(tools.use, { seconds: lifetime })
+  const provider = await providerOf(tools.use, { seconds: lifetime, rotations: 2 })
   const listeners = protocols.flatMap((protocol) => ['--serve', `${protocol}=127.0.0.1:0`])
   const flags = /--oidc-issuer .*/.exec(textOf('docs/operate/tokens.md'))[0].replace(/https:\S+/, provider.issuer)
   const cluster = await clusterOf(tools, [...flags.split(' '), ...listeners])
@@ -47,15 +47,25 @@ async function outliveWith(tools, provider, command) {
 }
 
 async function amqpFlow(use, provider, urls) {
+  const errors = []
+  const note = (error) => errors.push(String(error))
+  use(() => assert.equal(errors, []))
   const open = async (url) => {
     const connection = await connect(url.replace('//', `//:${await provider.token()}@`))
+    connection.on('error', note)
     const renew = async () => connection.updateSecret(Buffer.from(await provider.token()), 'renewal')
-    const timer = setInterval(() => renew().catch(assert.unreachable), seconds * 400)
-    use(() => {
+    let renewing: Promise<unknown> | undefined
+    const timer = setInterval(() => {
+      renewing = renew().catch(note)
+    }, seconds * 400)
+    use(async () => {
       clearInterval(timer)
+      // A renewal that is under way would find the connection closed.
+      await renewing
       return connection.close()
     })
     const channel = await connection.createConfirmChannel()
+    channel.on('error', note)
     await channel.assertQueue('amqp')
     return channel
   }

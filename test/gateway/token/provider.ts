@@ -11,7 +11,9 @@ export const everything = ['configure', 'write', 'read'].map((right) => `${audie
 const newKey = () => ({ kid: randomUUID(), ...generateKeyPairSync('rsa', { modulusLength: 2048 }) })
 
 /** The client `app` has the secret `secret`, and its tokens have all permissions. */
-export async function providerOf(use, { seconds = 600 } = {}) {
+export async function providerOf(use, { seconds = 600, rotations = 0 } = {}) {
+  // Making a key can block a busy machine for longer than a short token lasts.
+  const spareKeys = Array.from({ length: rotations }, newKey)
   let handle: RequestListener
   const state = { keys: [newKey()], isDown: false, fetches: 0, oddKeys: [] as unknown[] }
   const server = createServer((request, response) => {
@@ -21,6 +23,8 @@ export async function providerOf(use, { seconds = 600 } = {}) {
     const keys = state.keys.map(({ kid, publicKey }) => ({ kid, ...publicKey.export({ format: 'jwk' }) }))
     response.end(JSON.stringify({ keys: [...state.oddKeys, ...keys] }))
   }).listen(0, '127.0.0.1')
+  // Otherwise a request can meet the closing of an idle connection.
+  server.keepAliveTimeout = 0
   await once(server, 'listening')
   use(() => void server.close().closeAllConnections())
   const issuer = `http://127.0.0.1:${server.address().port}`
@@ -47,7 +51,7 @@ export async function providerOf(use, { seconds = 600 } = {}) {
     oidc: { issuer, audience },
     /** Signs with a new key from now on. */
     rotate({ keepsOld = true } = {}) {
-      state.keys = [newKey(), ...(keepsOld ? state.keys : [])]
+      state.keys = [spareKeys.pop() ?? newKey(), ...(keepsOld ? state.keys : [])]
       start()
     },
     async token() {
