@@ -124,13 +124,16 @@ class Cluster {
     return remedy
   }
 
-  async #start(id: string): Promise<string> {
+  /** Follows docs/operate/troubleshooting.md. */
+  async #start(id: string, hasAborted = false): Promise<string> {
     const started = await this.#up().catch((error: Error) => error)
+    if (started instanceof Error && !hasAborted && /SIGABRT.*leveldb.*Assertion/.test(started.message))
+      return `started again; ${await this.#start(id, true)}`
     if (started instanceof Error) {
       const [, path] = /([^\s"]+) is damaged[.:] [Dd]elete that file/.exec(started.message) ?? []
       assert.ok(path && existsSync(path), started.message)
       rmSync(path)
-      return `deleted the file; ${await this.#start(id)}`
+      return `deleted the file; ${await this.#start(id, hasAborted)}`
     }
     this.#victim = started
     if (started.id === id) return 'started'
