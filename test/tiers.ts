@@ -28,6 +28,7 @@ export const tiers: Record<string, Record<string, number>> = JSON.parse(readFile
 const saturating = [
   'test/process/activemq-hosts.test.ts',
   'test/process/pulsar-hosts.test.ts',
+  'test/released/import.test.ts',
   'test/released/upgrade.test.ts',
   'test/pack.test.ts',
 ]

@@ -1,6 +1,6 @@
 /** Runs the programs of the last release's manual against the current code, with that release's own tests. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -16,7 +16,14 @@ interface Change {
 }
 
 /** Every change that a program of that manual needs. Each one is a break, and belongs in the changelog. */
-const changes: Change[] = []
+const changes: Change[] = [
+  {
+    page: 'test/docs.test.ts',
+    before: String.raw`shared +\d +\d+\/64 +0`,
+    after: String.raw`shared +\d +- +0`,
+    why: 'groups on topics have no slots',
+  },
+]
 
 const root = join(import.meta.dirname, '../..')
 /** These helpers stay today's. They lead the release's tests to the current code and to the current runner. */
@@ -39,7 +46,7 @@ export async function runReleasedTests(test: Suite, name: string): Promise<void>
   }
   for (const path of ['node_modules', 'sim', ...currentHelpers.map((helper) => `test/helper/${helper}.ts`)])
     symlinkSync(join(root, path), join(folder, path))
-  for (const { page, before, after } of changes) {
+  for (const { page, before, after } of changes.filter(({ page }) => existsSync(join(folder, page)))) {
     const text = readFileSync(join(folder, page), 'utf8')
     assert.ok(text.includes(before), `${page} of ${lastRelease} does not contain: ${before}`)
     writeFileSync(
