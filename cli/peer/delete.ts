@@ -34,11 +34,12 @@ function tellLosses(name: string, all: readonly Member[]): void {
   const votersOf = (some: readonly Member[], { log, partition }: Member['votes'][number]): number =>
     some.filter(({ votes }) => votes.some((vote) => vote.log === log && vote.partition === partition)).length
   const logs = new Set(
-    member.votes.flatMap((vote) => (2 * votersOf(running, vote) > votersOf(all, vote) ? [] : vote.log)),
+    member.votes.flatMap((vote) => (2 * votersOf(running, vote) > votersOf(all, vote) ? [] : (vote.queue ?? vote.log))),
   )
   warn(`removing ${peerText(member)} by force loses what no remaining member has`)
   if (topics.length > 0) warn(`no running member stores: ${topics.join(', ')}`)
-  if (logs.size > 0) warn(`these logs lack a majority, and may lose their latest records: ${[...logs].join(', ')}`)
+  if (logs.size > 0)
+    warn(`these logs and queues lack a majority, and may lose their latest records: ${[...logs].join(', ')}`)
 }
 
 async function showProgress(peer: Peer, signal: AbortSignal): Promise<void> {

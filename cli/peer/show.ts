@@ -18,7 +18,7 @@ export async function list(options: PlaceOptions & { guests?: boolean }): Promis
     stateOf(member),
     member.isInMemory ? 'memory' : 'disk',
     firstOf(member.topics),
-    firstOf([...new Set(member.votes.map(({ log }) => log))]),
+    firstOf([...new Set(logVotesOf(member).map(({ log }) => log))]),
     member.isArbiter ? 'yes' : '-',
   ])
   const head = [
@@ -32,6 +32,11 @@ export async function list(options: PlaceOptions & { guests?: boolean }): Promis
   ]
   await write(table(head, rows))
   if (guests.length > 0) await write(`\n${guestTable(guests)}`)
+}
+
+/** Queues are listed by their names, beside the topics. */
+function logVotesOf({ votes }: Member): Member['votes'] {
+  return votes.filter(({ queue }) => queue === undefined)
 }
 
 function guestTable(guests: readonly Guest[]): string {
@@ -60,7 +65,12 @@ export async function show(name: string, options: PlaceOptions): Promise<void> {
       ['storage', member.isInMemory ? 'memory' : 'disk'],
       ...(liveRows ?? []),
       ['topics and queues', member.topics.join(', ') || '-'],
-      ['votes on logs', member.votes.map(({ log, partition }) => `${log}/${partition}`).join(', ') || '-'],
+      [
+        'votes on logs',
+        logVotesOf(member)
+          .map(({ log, partition }) => `${log}/${partition}`)
+          .join(', ') || '-',
+      ],
       ['decides names', member.isArbiter ? 'yes' : 'no'],
     ]
     await write(table(['PEER', peerText(member)], rows))

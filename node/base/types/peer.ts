@@ -69,8 +69,8 @@ export interface Member {
    * The topics and queues that the peer stores. If the peer is not running, this is the last list that it announced.
    */
   topics: TopicName[]
-  /** The log partitions for which the peer is a voter. */
-  votes: { log: string; partition: number }[]
+  /** The log partitions for which the peer is a voter. `queue` is set if the log stores that queue or group. */
+  votes: { log: string; partition: number; queue?: string }[]
   /**
    * Set while the peer is being removed. Counts the log partitions (`votes`) and the topics that the peer still has to
    * hand over to other members.

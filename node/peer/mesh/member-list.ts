@@ -94,6 +94,13 @@ export class MemberList {
     const topics = id === me ? (card?.topics ?? []) : await holdings.of(id)
     const zone = members.zoneOf(id)
     const isRemoving = members.departureOf(id) === 'removed'
+    const votes = logs.flatMap(({ name, state, queue }) =>
+      state
+        .filter(({ voters }) => voters.some(({ peer }) => peer === id))
+        .map(({ partition }) => ({ log: name, partition, ...(queue !== undefined && { queue }) })),
+    )
+    const stored = topics.filter((topic) => !placement.isDeleted(topic))
+    const queues = votes.flatMap(({ queue }) => (queue as TopicName | undefined) ?? [])
     return {
       id,
       name: card?.name ?? record?.name,
@@ -103,12 +110,8 @@ export class MemberList {
       ...(this.#options.isExcluded(id) && { isExcluded: true }),
       isInMemory: card?.storage === 'memory',
       isArbiter: claims.arbiters.includes(id),
-      topics: topics.filter((topic) => !isOwn(topic) && !placement.isDeleted(topic)),
-      votes: logs.flatMap(({ name, state }) =>
-        state.flatMap(({ partition, voters }) =>
-          voters.some(({ peer }) => peer === id) ? [{ log: name, partition }] : [],
-        ),
-      ),
+      topics: [...new Set([...stored, ...queues])].filter((topic) => !isOwn(topic)).sort(),
+      votes,
     }
   }
 }

@@ -2,8 +2,10 @@
  * Removes a running or dead member from the cluster, unless the removal would lose data. See
  * docs/internals/claims.md, "Removing a member".
  */
+
 import { z } from 'zod'
 import { within } from '../../base/async.ts'
+import { queueText } from '../../base/diagnosis/finding.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
@@ -165,8 +167,15 @@ export class Removal {
   #refuseLosses(member: Member, all: readonly Member[], statuses: readonly LogStatus[]): void {
     const { id, state, isInMemory } = member
     const others = all.filter((other) => other.id !== id && !other.isRemoving)
+    const queues = new Map(statuses.map(({ name, queue }) => [name as string, queue]))
+    const queueNames = new Set(member.votes.map(({ queue }) => queue))
+    const titleOf = (log: string): string => {
+      const queue = queues.get(log)
+      return queue === undefined ? `log ${log}` : queueText(queue)
+    }
     const refuse = (why: string, topics: readonly string[] = [], logs: readonly string[] = []) => {
-      const what = [...topics.map((name) => `topic ${name}`), ...logs.map((name) => `log ${name}`)]
+      const named = topics.filter((name) => !queueNames.has(name))
+      const what = [...named.map((name) => `topic ${name}`), ...logs.map(titleOf)]
       const listed = `${what.slice(0, 10).join(', ')}${what.length > 10 ? ` and ${what.length - 10} more` : ''}`
       const data = { peer: id, topics: [...topics], logs: [...logs] }
       throw new GrapevineError('RemovalRefused', `peer ${id} was not removed: ${why.replace('%', listed)}`, data)

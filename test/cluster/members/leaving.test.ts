@@ -114,7 +114,7 @@ test(
       hosts[0].crash('killed')
       assert.is(await codeOf(hosts[0].start()), 'PeerRemoved')
       const refusal = await remove(last, ids[4]).catch((error) => error)
-      assert.equal([refusal.code, refusal.data.topics], ['RemovalRefused', ['news']])
+      assert.equal([refusal.code, refusal.data.topics], ['RemovalRefused', ['jobs', 'news']])
     }),
   slow,
 )
@@ -145,8 +145,8 @@ test(
       await until(async () => (await stateOn(a)).leader)
       const dead = (await on(a, (peer) => peer.peers())).find(({ id }) => id === ids[2])
       assert.equal(
-        [dead.state, dead.topics, dead.votes.map(({ log }) => log.split('.')[0]).sort()],
-        ['absent', ['news'], ['$queues', 'accounts']],
+        [dead.state, dead.topics, dead.votes.map(({ log, queue }) => queue ?? log).sort()],
+        ['absent', ['jobs', 'news'], ['accounts', 'jobs']],
       )
       await remove(a, ids[2].slice(-6))
       await until(async () => (await on(b, (peer) => peer.shortfalls())).length === 0)
