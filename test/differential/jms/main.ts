@@ -8,7 +8,15 @@ import { parseArgs } from 'node:util'
 import { clusterOf } from '../../client/jms/cluster.ts'
 import { start } from '../../client/kafka/program.ts'
 import { scriptTools, seedsOf } from '../script.ts'
-import { compileScenarios, type Difference, differencesOf, play, readTraces, writeTraces } from './traces.ts'
+import {
+  compileScenarios,
+  type Difference,
+  differencesOf,
+  peerOptions,
+  play,
+  readTraces,
+  writeTraces,
+} from './traces.ts'
 
 const { values } = parseArgs({
   options: {
@@ -65,7 +73,7 @@ if (seeds.some((seed) => !traces.has(seed))) {
 }
 if (values['only-record']) process.exit()
 
-const urls = values.peers?.split(',') ?? (await clusterOf(tools)).urls
+const urls = values.peers?.split(',') ?? (await clusterOf(tools, peerOptions)).urls
 const recorded = new Map([...traces].filter(([seed]) => seeds.includes(seed)))
 const differences = differencesOf(recorded, await play(tools, java, { urls, jobs }, recorded))
 for (const difference of differences) {

@@ -16,6 +16,9 @@ export interface Difference {
   actual: string | undefined
 }
 
+/** Like the policy `prioritizedMessages` in `Broker.java`, this makes new queues deliver by priority. */
+export const peerOptions = ['--no-strict']
+
 export function compileScenarios(tools: Tools): Promise<Java> {
   const [pom, ...sources] = ['pom.xml', 'Broker.java', 'Play.java', 'Scenarios.java'].map((name) =>
     join(import.meta.dirname, 'java', name),

@@ -13,7 +13,7 @@ public class Broker {
     broker.getSystemUsage().getMemoryUsage().setLimit(128 << 20);
     broker.getSystemUsage().getStoreUsage().setLimit(1 << 30);
     broker.getSystemUsage().getTempUsage().setLimit(1 << 30);
-    // A peer always delivers by priority, and ActiveMQ only with this policy.
+    // A peer delivers by priority with --no-strict, and ActiveMQ with this policy.
     var byPriority = new PolicyEntry();
     byPriority.setQueue("*.priority");
     byPriority.setPrioritizedMessages(true);
