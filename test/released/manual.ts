@@ -23,6 +23,18 @@ const changes: Change[] = [
     after: String.raw`shared +\d +- +0`,
     why: 'groups on topics have no slots',
   },
+  {
+    page: 'docs/start/work-queue.md',
+    before: 'any order  60 s\n',
+    after: 'any order  60 s\njobs.dead 1 0 0 0 any order 30 s\n',
+    why: 'a dead-letter queue is listed like any queue',
+  },
+  {
+    page: 'docs/operate/backup.md',
+    before: 'recovered: partition 0 of log accounts continues at offset 1, and loses any later records …\n',
+    after: '…\n',
+    why: 'restored logs recover by themselves once all members run',
+  },
 ]
 
 const root = join(import.meta.dirname, '../..')
