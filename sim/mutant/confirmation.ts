@@ -28,17 +28,9 @@ export const commitWithoutAMajority: Mutant = {
   why: 'a leader commits a batch that only its own disk has',
 }
 
-/** A request is never confirmed, so the workload `request` is in neither list. */
-export const topicWorkloads = [
-  'group',
-  'queue',
-  'fifo',
-  'deletion',
-  'gateways',
-  'mqtt',
-  'selectors',
-  'commits',
-] as const
+/** A request is never confirmed, so the workload `request` is in no list. */
+export const topicWorkloads = ['group', 'deletion', 'mqtt', 'commits'] as const
+export const queueWorkloads = ['queue', 'fifo', 'gateways', 'selectors'] as const
 export const logWorkloads = ['log', 'names', 'kafka', 'sharing', 'pulsar'] as const
 
 function forEachOf(workloads: readonly Mutant['workload'][], mutant: Mutant): Mutant[] {
@@ -48,6 +40,6 @@ function forEachOf(workloads: readonly Mutant['workload'][], mutant: Mutant): Mu
 export const confirmationMutants: Mutant[] = [
   confirmWithoutWaiting,
   ...forEachOf(topicWorkloads, confirmWithoutWaiting),
-  ...forEachOf(logWorkloads, answerBeforeTheCommit),
-  ...forEachOf(logWorkloads, commitWithoutAMajority),
+  ...forEachOf([...logWorkloads, ...queueWorkloads], answerBeforeTheCommit),
+  ...forEachOf([...logWorkloads, ...queueWorkloads], commitWithoutAMajority),
 ]

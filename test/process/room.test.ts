@@ -94,7 +94,9 @@ test(
   'jobs pass a delayed job and leave the disks, and the delayed job comes after a restart',
   async (tools) => {
     const [bytes, folderBytesMax] = isSoak ? [2_048 * MiB, 200 * MiB] : [48 * MiB, 20 * MiB]
-    const machines = await threeMachines(tools, isSoak ? {} : { segmentBytesMax: 2 * MiB })
+    // By default, both limits are 64 MiB, which is more than the ordinary run sends.
+    const scaled = { segmentBytesMax: 2 * MiB, queueCompactBytesMin: 2 * MiB }
+    const machines = await threeMachines(tools, isSoak ? {} : scaled)
     const [worker, sender, keeper] = machines
     const dayMs = 86_400_000
     await sender.ask('sendText', 'tomorrow', dayMs)

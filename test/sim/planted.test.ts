@@ -10,6 +10,7 @@ import {
   commitWithoutAMajority,
   confirmWithoutWaiting,
   logWorkloads,
+  queueWorkloads,
   topicWorkloads,
 } from '../../sim/mutant/confirmation.ts'
 import { ProjectCopy } from '../../sim/mutant/project-copy.ts'
@@ -30,6 +31,8 @@ for (const [mutant, kinds, sentence] of [
   [confirmWithoutWaiting, ['pubsub', ...topicWorkloads], 'was confirmed before its copies existed'],
   [answerBeforeTheCommit, logWorkloads, 'was confirmed before a majority'],
   [commitWithoutAMajority, logWorkloads, 'was confirmed before a majority'],
+  [answerBeforeTheCommit, queueWorkloads, 'was confirmed before its copies existed'],
+  [commitWithoutAMajority, queueWorkloads, 'was confirmed before its copies existed'],
 ] as const)
   test(
     `${mutant.name} is caught in ${kinds.join(', ')}`,
