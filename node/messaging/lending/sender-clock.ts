@@ -16,12 +16,20 @@ export function withSenderClock(record: RecordInput, now: number): RecordInput {
   return { ...record, headers: { ...headers, [clockHeader]: String(Math.floor(now)) } }
 }
 
-/** `behindMs` is how far the sender's clock is known to be behind. A message that has only waited looks the same. */
+/**
+ * Returns what to add to the times of another clock, which has shown `then` some time ago. `behindMs` is how far that
+ * clock is known to be behind, because the mere passing of time looks the same.
+ */
+export function skewOf(then: number, now: number, behindMs: number): number {
+  const skewMs = Math.min(now - then, behindMs)
+  return Math.abs(skewMs) < skewMsMin ? 0 : skewMs
+}
+
 export function onLeaderClock(given: Headers, now: number, behindMs: number): Headers {
   if (given[clockHeader] === undefined) return given
   const { [clockHeader]: sentAt, ...headers } = given
-  const skewMs = Math.min(now - Number(sentAt), behindMs)
-  if (Math.abs(skewMs) < skewMsMin) return headers
+  const skewMs = skewOf(Number(sentAt), now, behindMs)
+  if (skewMs === 0) return headers
   const names = timeHeaders.filter((name) => Number(headers[name]) > 0)
   const times = names.map((name) => [name, String(Math.ceil(Number(headers[name]) + skewMs))])
   return { ...headers, ...Object.fromEntries(times) }

@@ -120,4 +120,22 @@ test('a queue with `maxReceives` 0 never moves a record to the dead letters', ()
     await world.until(async () => (await open(a).stats()).dead === 1)
   }))
 
+for (const skewMs of [20_000, -20_000])
+  test(`a visibility timeout keeps its length under a new leader, with clocks ${skewMs} ms apart`, async () => {
+    for (const victim of [0, 1, 2])
+      await simulate({ peers: [{}, { skewMs }, { skewMs: 2 * skewMs }, { role: 'guest' }] }, async (world) => {
+        const queue = open(world.peers[3])
+        await world.sleep(15_000)
+        await queue.send(1)
+        await queue.receive({ waitMs: 5_000 })
+        const receivedAt = world.now
+        await world.peers[victim].crash('power')
+        const [again] = await queue.receive({ waitMs: 120_000 })
+        assert.is(again.attempt, 2)
+        const tookMs = world.now - receivedAt
+        // A leader whose clock is behind cannot tell how long the election took, and does not count that time.
+        assert.ok(tookMs > 59_000 && tookMs < 70_000, `${tookMs} ms`)
+      })
+  })
+
 test.run()

@@ -116,7 +116,7 @@ export class QueueLeader {
     this.partition = partition
     this.queue = queue
     this.#period = partition.leadership
-    this.state = new QueueState(partition, logs.clock)
+    this.state = new QueueState(partition, logs)
     this.dispatcher = new Dispatcher(this, logs.steady)
     this.loans = new Loans(this)
     this.migration = new Migration(this)

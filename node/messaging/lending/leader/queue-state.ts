@@ -5,15 +5,17 @@
  */
 
 import { limits } from '../../../base/limits.ts'
-import type { Clock } from '../../../base/ports.ts'
-import type { DeadReason, FeedId } from '../../../base/types.ts'
+import type { DeadReason, FeedId, PeerId } from '../../../base/types.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
+import { peerOf } from '../../log/consensus/replica-id.ts'
+import type { LogContext } from '../../log/context.ts'
 import type { Replica } from '../../log/contract.ts'
 import { type Attachment, ProgressStore } from '../../log-progress/progress-store.ts'
 import type { ClientDefaults, Holder } from '../calls.ts'
 import { pageSpan, type Standing } from '../index/page.ts'
 import { QueueIndex } from '../index/queue-index.ts'
 import { jsonIn, registerValueOf } from '../registers.ts'
+import { skewOf } from '../sender-clock.ts'
 import { queueGroup } from '../settings.ts'
 
 /** Messages that were lent together share one note. */
@@ -53,8 +55,8 @@ export interface Facts {
   readonly isRead?: boolean
 }
 
-/** `time` is the leader's clock at the write. */
-type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][]; time?: number }
+/** `time` is the clock of the leader `by` at the write. */
+type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][]; time: number; by: PeerId }
 
 const factsRegister = 'queue'
 const pagePrefix = 'loans/'
@@ -69,7 +71,7 @@ export class QueueState implements Attachment {
   /** Further registers that must not be stored later than the notes and the progress. */
   companion: (Pick<Attachment, 'changes'> & { onWritten(): void }) | undefined
   readonly #partition: Replica
-  readonly #clock: Clock
+  readonly #logs: LogContext
   readonly #changedPages = new Set<number>()
   #facts: Facts
   #hasNewFacts = false
@@ -77,8 +79,8 @@ export class QueueState implements Attachment {
   #finished: { from: number; to: number }[] = []
   #loaded: { first: number; notes: Note[] } | undefined
 
-  constructor(partition: Replica, clock: Clock) {
-    this.#clock = clock
+  constructor(partition: Replica, logs: LogContext) {
+    this.#logs = logs
     this.#partition = partition
     this.store = ProgressStore.load(partition, queueGroup) ?? ProgressStore.start(partition, queueGroup, 0, false)
     this.store.attachment = this
@@ -120,10 +122,14 @@ export class QueueState implements Attachment {
     const first = offset - (offset % pageSpan)
     if (this.#loaded?.first !== first) {
       const page = jsonIn<StoredPage>(this.#partition.registers, pagePrefix + first)
-      const { notes: stored = [], runs = [], time = 0 } = page ?? {}
-      // If the earlier leader's clock was ahead of ours, its timeouts would last that much longer.
-      const aheadMs = Math.max(0, time - Math.floor(this.#clock.now()))
-      const notes = stored.map((note) => ({ ...note, until: Math.max(0, note.until - aheadMs) }))
+      const { notes: stored = [], runs = [] } = page ?? {}
+      // The timeouts keep their lengths, whatever the clock of the earlier leader has shown.
+      const skewMs =
+        page === undefined ? 0 : skewOf(page.time, this.#logs.clock.now(), this.#logs.topics.behindMs(page.by))
+      const notes = stored.map((note) => ({
+        ...note,
+        until: note.until && Math.max(0, Math.ceil(note.until + skewMs)),
+      }))
       this.#loaded = { first, notes: new Array(pageSpan) }
       for (const [at, count, note] of runs) this.#loaded.notes.fill(notes[note] as Note, at, at + count)
     }
@@ -204,7 +210,8 @@ export class QueueState implements Attachment {
       while (end < all.length && all[end] === note) end++
       if (note !== undefined) runs.push([at, end - at, getOrAdd(numbers, note, () => numbers.size)])
     }
-    const time = Math.floor(this.#clock.now())
-    return registerValueOf(runs.length === 0 ? undefined : { notes: [...numbers.keys()], runs, time })
+    const time = Math.floor(this.#logs.clock.now())
+    const by = peerOf(this.#logs.me)
+    return registerValueOf(runs.length === 0 ? undefined : { notes: [...numbers.keys()], runs, time, by })
   }
 }
