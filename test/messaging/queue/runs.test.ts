@@ -55,9 +55,11 @@ test('each of many receivers has message groups of its own, and all stay in orde
         await world.sleep(20)
         for (const record of records) {
           done.push(record.value)
+          // The next run may reach another peer before the answer to this acknowledgement is back.
+          const isLast = record === records.findLast((other) => groupOf(other) === groupOf(record))
+          if (isLast) busy.delete(groupOf(record))
           await record.ack()
         }
-        for (const group of mine) busy.delete(group)
       }
     }
     await Promise.all([...queues, ...queues].map(work))
