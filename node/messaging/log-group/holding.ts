@@ -6,7 +6,7 @@
  * our process was paused, our writes fail. So a replaced member cannot acknowledge any more records.
  */
 
-import { sleep } from '../../base/async.ts'
+import { sleep, waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { operatingErrors, sendErrors, settleErrors } from '../../base/tasks.ts'
@@ -239,25 +239,20 @@ export class Holding implements DeliverySource {
 
   /**
    * Frees the partition for another member. First stops delivering, and waits for the records in flight to be settled.
-   * The wait is limited to `leaseMs`.
+   * The wait is limited to `leaseMs`. Dead letters get more time, or the next member would send them again.
    */
   async release(): Promise<void> {
     if (this.#isLeaving || this.#isOver) return
     this.#isLeaving = true
-    const { clock, leaseMs, progress, write } = this.#options
-    let isLate = false
-    const late = clock.after(leaseMs, () => {
-      isLate = true
-      this.#onIdle()
-    })
-    while (!isLate && !this.#isOver && (this.#inFlight.size > 0 || this.#deadLettering > 0))
-      await new Promise<void>((resolve) => {
-        this.#onIdle = resolve
-      })
-    late.cancel()
+    const { leaseMs, progress, write } = this.#options
+    await this.#waitFor(() => this.#inFlight.size === 0, leaseMs)
+    for (const delivery of this.#inFlight) {
+      this.#endDelivery(delivery, 'taken')
+      this.#addTry(delivery.record)
+    }
+    await this.#waitFor(() => this.#deadLettering === 0, limits.confirmTimeoutMs)
     while (this.#writing !== undefined) await this.#writing
     if (this.#isOver) return
-    for (const { record } of this.#inFlight) this.#addTry(record)
     const waiters = this.#waiters
     this.#waiters = []
     this.#isChanged = false
@@ -272,6 +267,15 @@ export class Holding implements DeliverySource {
       this.#rejectAll(waiters, 'unheard')
     }
     this.#lose('taken')
+  }
+
+  async #waitFor(isIdle: () => boolean, ms: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#onIdle = () => {
+      if (this.#isOver || isIdle()) resolve()
+    }
+    this.#onIdle()
+    await waitAtMost(this.#options.clock, ms, promise)
   }
 
   /** Stops immediately without a handover. Another member takes the partition when the lease expires. */

@@ -148,12 +148,14 @@ export class Share implements DeliverySource {
     this.#isLeaving = true
     await this.#opening
     const { promise: waited, resolve } = Promise.withResolvers<void>()
-    this.#onIdle = () => void (this.#deliveries.size + this.#deadLettering.size === 0 && resolve())
+    this.#onIdle = () => void (this.#deliveries.size === 0 && resolve())
     this.#onIdle()
     await waitAtMost(logs.steady, leaseMs, waited)
     const unsettled = [...this.#deliveries].flatMap(({ record }) => rangeOf(record))
     if (unsettled.length > 0) this.#giveBack(unsettled, true)
     this.#dropRecords()
+    // The next member would send an unfinished dead letter again.
+    await waitAtMost(logs.steady, limits.confirmTimeoutMs, Promise.allSettled(this.#deadLettering))
     await this.#borrower?.leave()
   }
 
@@ -269,7 +271,6 @@ export class Share implements DeliverySource {
     }
     const sending = send().finally(() => {
       this.#deadLettering.delete(sending)
-      this.#onIdle?.()
       onReady()
     })
     this.#deadLettering.add(sending)
