@@ -182,7 +182,9 @@ export class PublicQueue<T> implements Queue<T> {
     if (isHeld) return this.#sendLater(value, options)
     const copy = copyOf(codec, value)
     const own = { ...options, headers: { ...options.headers } }
-    const sending = queues.inTurn(this.name, this.#openFor(own), () => this.#publish(copy, own, heldMs))
+    const sentAt = clock.now() - (heldMs ?? 0)
+    const publish = (): Promise<Receipt> => this.#publish(copy, own, Math.max(0, clock.now() - sentAt))
+    const sending = queues.inTurn(this.name, this.#openFor(own), publish)
     if (own.timeoutMs === undefined) return sending
     // Once the queue is open, the send has its own timeout, whose error says more.
     const receipt = await waitAtMost(clock, own.timeoutMs, sending)
