@@ -228,12 +228,9 @@ export class TopicSubscription<T> extends BatchSubscription<T> implements Subscr
     this.#hasDelivered ||= first < to
     if (first < to) {
       this.#feedEnds ??= new Map()
-      setBounded(
-        this.#feedEnds,
-        head.feed,
-        { end: firstIndex + count, time: head.fields.time },
-        limits.feedsPerTopicMax,
-      )
+      // A repaired batch comes after later batches of its feed.
+      const end = Math.max(firstIndex + count, this.#feedEnds.get(head.feed)?.end ?? 0)
+      setBounded(this.#feedEnds, head.feed, { end, time: head.fields.time }, limits.feedsPerTopicMax)
     }
     if (first < to) this.#unacked?.onDelivered(head.feed, [firstIndex + first, firstIndex + to], messages.length)
     if (this.#hasCopies && this.#unacked === undefined)
