@@ -163,6 +163,8 @@ export class History {
   /** The partitions of all logs, by their internal topics. */
   readonly partitions = new Map<string, StoredPartition>()
   readonly names = new Map<PeerId, string>()
+  /** When the operator first asked to remove each identity. */
+  readonly removals = new Map<PeerId, number>()
   confirmed = 0
   delivered = 0
   onPublish: ((publication: Publication) => void) | undefined

@@ -18,8 +18,11 @@ export async function removeWipedPeers(fleet: Fleet, isOver: () => boolean): Pro
     const host = running.find(({ name, options }) => !names.has(name) && !options.ephemeral) ?? running[0]
     const remove = async (): Promise<void> => {
       const known = [...(host?.registry.keys() ?? [])].flatMap((name) => /^member\/(.*)/.exec(name)?.[1] ?? [])
-      for (const id of known as PeerId[])
-        if (isWiped(id) && !host?.registry.has(`removed/${id}`)) await host?.peer.removePeer(id, { force: true })
+      for (const id of known as PeerId[]) {
+        if (!isWiped(id) || host?.registry.has(`removed/${id}`)) continue
+        if (!history.removals.has(id)) history.removals.set(id, history.now)
+        await host?.peer.removePeer(id, { force: true })
+      }
     }
     await host?.within(remove).catch(expecting(...operatingErrors))
   }

@@ -3,6 +3,7 @@
  * Only the servers count, or in a cluster without disks, the members.
  */
 import { limits } from '../../node/index.ts'
+import type { ReportedEvent } from '../history.ts'
 import type { PeerPlan } from '../plan.ts'
 import { holdersOf } from '../shape.ts'
 import type { Recorded } from './judge.ts'
@@ -16,6 +17,7 @@ export type Verdict =
   | 'one member of a pair was known to be down'
   | 'the other members in memory were gone'
   | 'no second member had joined yet'
+  | 'the operator had removed all other members'
 
 /** `synced` names the peers that had the message when it was confirmed. It was sent at `at`. */
 export function verdictOf(evidence: Recorded, synced: readonly string[], at: number, confirmedAt: number): Verdict {
@@ -27,6 +29,8 @@ export function verdictOf(evidence: Recorded, synced: readonly string[], at: num
   const period = { from: at - newsMs, to: confirmedAt }
   if (first.join.length === 0 && others.every((other) => lastMetAt(evidence, first, other, period.from) === undefined))
     return 'no second member had joined yet'
+  if (others.every((other) => wasRemoved(evidence, first, other, confirmedAt)))
+    return 'the operator had removed all other members'
   if (first.ephemeral)
     return others.every((other) => isGone(evidence, first, other, period))
       ? 'the other members in memory were gone'
@@ -52,6 +56,13 @@ function wasKnownDown(evidence: Recorded, peer: PeerPlan, other: PeerPlan, { fro
   return stoppedAt !== undefined && (metAt === undefined || metAt <= stoppedAt || isDisturbed(evidence, metAt, to))
 }
 
+/** Whether the other peer's identity was removed, and its next identity had not met this peer yet. */
+function wasRemoved(evidence: Recorded, peer: PeerPlan, other: PeerPlan, confirmedAt: number): boolean {
+  const { event } = lastMeeting(evidence, peer, other, confirmedAt - newsMs) ?? {}
+  const removedAt = event?.type === 'friend-joined' ? evidence.history.removals.get(event.peer) : undefined
+  return removedAt !== undefined && removedAt <= confirmedAt
+}
+
 function isGone(evidence: Recorded, peer: PeerPlan, other: PeerPlan, period: Period): boolean {
   const metAt = lastMetAt(evidence, peer, other, period.from)
   if (metAt === undefined || wasKnownDown(evidence, peer, other, period)) return true
@@ -63,14 +74,23 @@ function isGone(evidence: Recorded, peer: PeerPlan, other: PeerPlan, period: Per
   return leftAt !== undefined && leftAt >= metAt && period.to - leftAt > limits.memberAbsentMs / 2
 }
 
-function lastMetAt({ history }: Recorded, peer: PeerPlan, other: PeerPlan, before: number): number | undefined {
+function lastMetAt(evidence: Recorded, peer: PeerPlan, other: PeerPlan, before: number): number | undefined {
+  return lastMeeting(evidence, peer, other, before)?.at
+}
+
+function lastMeeting(
+  { history }: Recorded,
+  peer: PeerPlan,
+  other: PeerPlan,
+  before: number,
+): ReportedEvent | undefined {
   return history.reported.findLast(
     ({ peer: by, at, event }) =>
       by === peer.name &&
       at <= before &&
       event.type === 'friend-joined' &&
       history.names.get(event.peer) === other.name,
-  )?.at
+  )
 }
 
 /** A fault can end a meeting before the peers have exchanged a word. */

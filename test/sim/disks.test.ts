@@ -55,6 +55,21 @@ test('one disk is excused only if the other member of a pair has died on the sam
   assert.is(judge('killed', 'laptop', ['c']), 'early')
 })
 
+test('one disk of three members is excused only between their removal and the next meeting', () => {
+  const judge = (removed: string[], metAgainAt = 20_000) => {
+    const { history, evidence } = new Made()
+    Object.assign(evidence.plan, { peers: ['a', 'b', 'c'].map((name) => ({ name, join: ['a'] })) })
+    history.names.set('B', 'b').set('C', 'c').set('C2', 'c')
+    for (const [peer, at] of Object.entries({ B: 1, C: 2, C2: metAgainAt }))
+      history.reported.push({ peer: 'a', at, event: { type: 'friend-joined', peer } })
+    for (const id of removed) history.removals.set(id, 5_000)
+    return verdictOf(evidence, ['a'], 4_000, 10_000)
+  }
+  assert.is(judge(['B', 'C']), 'the operator had removed all other members')
+  assert.is(judge(['B']), 'early')
+  assert.is(judge(['B', 'C'], 6_000), 'early')
+})
+
 test('a partition is lost when half of its voters are damaged at once, and not after a repair', () => {
   const partition = new StoredPartition()
   const voters = ['a', 'b', 'c']
