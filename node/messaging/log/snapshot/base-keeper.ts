@@ -130,7 +130,9 @@ export class BaseKeeper {
     const { committed, base } = stored.chain
     const marks = this.#marks.filter(({ of, mark }) => of === stored && isLater(mark.position, base))
     const isNew = this.#options.finishedIn !== undefined && isLater(committed, marks.at(-1)?.mark.position ?? base)
-    const mark = isNew && !stored.hasBlocks ? stored.committedState() : undefined
+    // A short log is quickly read again, and a mark would be a tenth of an idle queue's memory.
+    const isLong = this.#options.log.bytes >= limits.queueCompactBytesMin / 1_000
+    const mark = isNew && isLong && !stored.hasBlocks ? stored.committedState() : undefined
     this.#marks = mark === undefined ? marks : [...marks.slice(1 - marksMax), { of: stored, mark }]
   }
 
