@@ -86,8 +86,8 @@ export class Groups {
   async list(only?: TopicName): Promise<GroupSummary[]> {
     const { queues, stored, clock } = this.options
     await waitAtMost(clock, limits.queueCountMs, stored.importGroups())
-    const logs = only === undefined ? queues.logs.catalog.all() : queues.logs.catalog.groupsOf(only)
-    const groups = logs.flatMap(({ name, group }) => (group && queues.logs.open(name)) ?? [])
+    const logs = only === undefined ? queues.logs.catalog.allGroups() : queues.logs.catalog.groupsOf(only)
+    const groups = logs.flatMap(({ name }) => queues.logs.open(name) ?? [])
     const nameOf = ({ log: { group } }: LogQueue): string => `${group?.topic}.${group?.name}`
     groups.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
     const summaryOf = async (queue: LogQueue): Promise<GroupSummary> => {

@@ -65,6 +65,10 @@ export class QueueLogs {
     return [...(this.#bySource.get(topic) ?? [])].filter((log) => this.find(log.name) === log)
   }
 
+  allGroups(): QueueLog[] {
+    return [...this.#bySource.keys()].flatMap((topic) => this.groupsOf(topic))
+  }
+
   /** Lists the present log of each queue and group. */
   all(): QueueLog[] {
     return [...this.#byName.keys()].flatMap((name) => this.find(name) ?? [])

@@ -1,11 +1,12 @@
 /**
  * The leaders of queues and groups on this peer. A busy leader gets every tick, and the others take turns. The leader
- * of a short queue that nobody uses is unloaded, and is loaded again by the next call.
+ * of a short queue that nobody uses is unloaded, and is loaded again by the next call other than a count.
  */
 
 import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types/common.ts'
 import type { Replica } from '../log/contract.ts'
+import type { Counted } from './calls.ts'
 import type { QueueLog } from './catalog.ts'
 import type { QueueHost } from './host.ts'
 import { type LeaderContext, type QueueDepth, QueueLeader } from './leader/leader.ts'
@@ -16,6 +17,7 @@ interface Unloaded {
   readonly log: QueueLog
   readonly leadership: object | undefined
   readonly depth: QueueDepth
+  readonly counted: Counted
   /** When a delay or a time to live ends. */
   readonly wakeAt: number
   /** Changes when the queue's topic gets a reader or a late record. */
@@ -54,6 +56,13 @@ export class Leaders {
   depthOf({ topic, leadership }: Replica): QueueDepth | undefined {
     const unloaded = this.#unloaded.get(topic)
     return unloaded?.leadership === leadership ? unloaded?.depth : undefined
+  }
+
+  /** Like `depthOf`, but also returns undefined if the counts may have changed. */
+  countedOf({ topic, leadership }: Replica): Counted | undefined {
+    const unloaded = this.#unloaded.get(topic)
+    if (unloaded === undefined || unloaded.leadership !== leadership || this.#isDue(unloaded)) return undefined
+    return unloaded.counted
   }
 
   load(partition: Replica, log: QueueLog): QueueLeader {
@@ -97,16 +106,20 @@ export class Leaders {
     const { partition, queue: log, state } = leader
     const { leadership } = partition
     const topicEnd = this.#host.topicEndOf(log.name)
-    const unloaded = { partition, log, leadership, depth: leader.depth(), wakeAt: state.index.wakeAt, topicEnd }
+    const counts = { depth: leader.depth(), counted: leader.counted() }
+    const unloaded = { partition, log, leadership, wakeAt: state.index.wakeAt, topicEnd, ...counts }
     this.end(log.topic)
     this.#unloaded.set(log.topic, unloaded)
   }
 
   #loadDue(): void {
-    const soon = this.#logs.clock.now() + limits.queueIdleMs
-    for (const { partition, log, leadership, wakeAt, topicEnd } of this.#unloaded.values()) {
-      const isDue = wakeAt < soon || topicEnd !== this.#host.topicEndOf(log.name)
-      if (isDue && partition.leadership === leadership) this.load(partition, log)
+    for (const unloaded of this.#unloaded.values()) {
+      const { partition, log, leadership } = unloaded
+      if (this.#isDue(unloaded) && partition.leadership === leadership) this.load(partition, log)
     }
+  }
+
+  #isDue({ log, wakeAt, topicEnd }: Unloaded): boolean {
+    return wakeAt < this.#logs.clock.now() + limits.queueIdleMs || topicEnd !== this.#host.topicEndOf(log.name)
   }
 }

@@ -63,7 +63,7 @@ export class LogQueues {
     this.leaders = new Leaders(logs, queueHost)
     this.#merges = new Merges(logs, this.catalog)
     for (const entry of logs.entries.all()) this.catalog.add(entry)
-    serveCalls(logs, (partition) => this.leaderOf(partition))
+    serveCalls(logs, this.leaders, (partition) => this.leaderOf(partition))
   }
 
   /** Whether leaders on other peers need this peer's heartbeats. */

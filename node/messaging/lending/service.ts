@@ -7,26 +7,38 @@ import { sharingErrors } from '../log-progress/refusal.ts'
 import * as calls from './calls.ts'
 import { earlierOf } from './feeder/start.ts'
 import type { QueueLeader } from './leader/leader.ts'
+import type { Leaders } from './leaders.ts'
 
 type Handler<R, A> = (leader: QueueLeader, request: R, arrivedAt: number) => Promise<A | undefined>
 
-export function serveCalls(logs: LogContext, leaderOf: (partition: Replica) => QueueLeader | undefined): void {
+export function serveCalls(
+  logs: LogContext,
+  leaders: Leaders,
+  leaderOf: (partition: Replica) => QueueLeader | undefined,
+): void {
+  const answer = async <R, A>(leader: QueueLeader | undefined, request: R, handler: Handler<R, A>) => {
+    if (leader === undefined) return undefined
+    const { partition } = leader
+    const arrivedAt = logs.steady.now()
+    await leader.loaded
+    if (leader.isMigrating) await leader.imported()
+    if (!logs.authority.holds(partition)) await new Promise<void>((resolve) => partition.confirm(resolve))
+    return leader.isCurrent ? handler(leader, request, arrivedAt).catch(expecting(...sharingErrors)) : undefined
+  }
   const serve = <R, A extends object>(call: LeaderCall<R, A>, handler: Handler<R, A>): void =>
-    logs.calls.serve(call, async (partition, request) => {
-      const leader = leaderOf(partition)
-      const arrivedAt = logs.steady.now()
-      await leader?.loaded
-      if (leader?.isMigrating) await leader.imported()
-      if (!logs.authority.holds(partition)) await new Promise<void>((resolve) => partition.confirm(resolve))
-      return leader?.isCurrent ? handler(leader, request, arrivedAt).catch(expecting(...sharingErrors)) : undefined
-    })
+    logs.calls.serve(call, (partition, request) => answer(leaderOf(partition), request, handler))
 
+  // Monitoring counts every queue, so a count neither loads a leader nor keeps it loaded.
+  logs.calls.serve(calls.countCall, async (partition, request) => {
+    const counted = leaders.countedOf(partition)
+    if (counted !== undefined && logs.authority.holds(partition)) return counted
+    return answer(leaders.get(partition.topic) ?? leaderOf(partition), request, (leader) => leader.count())
+  })
   serve(calls.takeCall, ({ dispatcher }, request, arrivedAt) => dispatcher.take(request, arrivedAt))
   serve(calls.settleCall, async (leader, request) => ({
     ...(await leader.settle(request)),
     inFlight: leader.state.index.counts.lent,
   }))
-  serve(calls.countCall, (leader) => leader.count())
   serve(calls.eventsCall, ({ events }, { cursor }) => events.after(cursor))
   serve(calls.purgeCall, async (leader, request) =>
     leader.isServing ? { removed: await leader.purge(request) } : undefined,

@@ -41,6 +41,24 @@ story('an unloaded queue keeps its order, attempts and counts', async ({ on, wor
   assert.ok(records[0].fencingToken > first.fencingToken)
 })
 
+story('counts neither keep a leader loaded nor load it, and show what changes', async ({ on, world, unloaded }) => {
+  const counts = async () => {
+    const { ready, delayed } = await on(2, (peer) => peer.queue('jobs').stats())
+    return [ready, delayed]
+  }
+  await on(0, (peer) => peer.queue('jobs').send(1, { delayMs: 5 * minute }))
+  for (let look = 0; look < 20; look++) {
+    await world.sleep(10_000)
+    assert.equal(await counts(), [0, 1])
+  }
+  assert.equal(unloaded, ['jobs'])
+  await world.sleep(101_000)
+  assert.equal(await counts(), [1, 0])
+  await world.sleep(2 * minute)
+  await on(1, (peer) => peer.queue('jobs').send(2))
+  assert.equal(await counts(), [2, 0])
+})
+
 story('a message of an unloaded queue expires in time', async ({ on, world, unloaded }) => {
   await on(0, (peer) => peer.queue('dead', { maxReceives: 0 }).stats())
   await on(0, (peer) =>

@@ -286,10 +286,14 @@ export class QueueLeader {
   }
 
   async count(): Promise<Counted> {
-    const { index, held } = this.state
     this.act()
     const { running } = this.deadLetters
     if (running !== undefined) await waitAtMost(this.logs.steady, limits.queueImmediateMs, running)
+    return this.counted()
+  }
+
+  counted(): Counted {
+    const { index, held } = this.state
     const peers = new Map<PeerId, number>()
     for (const holder of new Set([...this.consumers.all.keys(), ...held.keys()])) {
       const { peer } = processOf(holder)
