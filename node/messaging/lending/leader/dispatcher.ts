@@ -1,42 +1,20 @@
 /** Serves the requests for messages. A message leaves only after its loan is committed. */
 import { limits } from '../../../base/limits.ts'
-import type { Timer, Timers } from '../../../base/ports.ts'
+import type { Timers } from '../../../base/ports.ts'
 import { setRecent } from '../../../base/wire/maps.ts'
 import { type Holder, type Messages, processOf, type Taken, type TakeRequest } from '../calls.ts'
 import { Heap } from '../index/heap.ts'
 import type { Lane } from '../index/page.ts'
-import type { Selection } from '../index/queue-index.ts'
 import { Bundler } from './bundler.ts'
 import type { Consumer } from './consumer-registry.ts'
 import type { QueueLeader } from './leader.ts'
-import type { Note } from './queue-state.ts'
-
-/** A pull request that waits for messages. */
-interface Pull {
-  readonly request: TakeRequest
-  readonly consumer: Consumer | undefined
-  /** The end of the log when the request arrived. */
-  readonly end: number
-  /** The turn of a poll, which has no consumer. */
-  readonly turn: number
-  readonly offsets: number[]
-  readonly result: PromiseWithResolvers<Messages & { isReady?: boolean }>
-  readonly timer: Timer | undefined
-  selection: Selection | undefined
-  /** During `lend`, the next message of each sticky group that the consumer has in flight. */
-  followers: Heap | undefined
-  note: Note | undefined
-  bytes: number
-  isHurried: boolean
-  /** For a request that peeks: whether a message is ready. */
-  isReady: boolean
-}
+import { compare, type Pull, Pulls, priorityOf } from './pulls.ts'
 
 const none: Messages = { runs: [] }
 
 export class Dispatcher {
   readonly #leader: QueueLeader
-  readonly #waiting = new Map<Holder, Pull>()
+  readonly #waiting = new Pulls()
   /** The consumer that last had each sticky group. */
   readonly #owners = new Map<string, Holder>()
   /** When each attempt id was first used. */
@@ -50,12 +28,12 @@ export class Dispatcher {
   }
 
   get holders(): Iterable<Holder> {
-    return this.#waiting.keys()
+    return this.#waiting.all.keys()
   }
 
   /** Whether a request waits that could take a further message. */
   get isHungry(): boolean {
-    return this.#waiting.values().some((pull) => this.#mayServe(pull) && (pull.request.peeks || hasRoom(pull)))
+    return this.#waiting.all.values().some((pull) => this.#mayServe(pull) && (pull.request.peeks || hasRoom(pull)))
   }
 
   /** How many more messages the consumers accept. Messages that nobody may take now never count as deliverable. */
@@ -87,41 +65,45 @@ export class Dispatcher {
   }
 
   hurry(holder: Holder, number: number): void {
-    const pull = this.#waiting.get(holder)
-    if (pull?.request.number === number) pull.isHurried = true
+    const pull = this.#waiting.all.get(holder)
+    if (pull?.request.number !== number) return
+    pull.isHurried = true
+    this.#waiting.takeOutOfLine(pull)
   }
 
   dismiss(holder: Holder): void {
-    const pull = this.#waiting.get(holder)
+    const pull = this.#waiting.all.get(holder)
     if (pull !== undefined) this.#answer(pull)
   }
 
   /** Divides the ready messages among the waiting requests, and returns the requests that are complete. */
   lend(): Pull[] {
     const { selections, consumers, isPaused, isServing, state } = this.#leader
-    const all = [...this.#waiting.values()]
-    for (const pull of all) pull.selection = selections.of(pull.request, pull.end)
     const { counts, wakeAt } = state.index
-    const room = all.every(mayWait) ? all.reduce((sum, { request }) => sum + request.max, 0) : 0
-    const isHeld = this.bundler.holds(counts.ready, room, wakeAt - this.#leader.now)
-    const isComplete = ({ offsets, isHurried, isReady, selection }: Pull) =>
-      offsets.length > 0 || isReady || (isHurried && selection)
-    if (!isServing || isPaused || counts.ready === 0 || isHeld) return all.filter(isComplete)
-    const pulls = all.filter((pull) => this.#mayServe(pull)).sort((a, b) => turnOf(a) - turnOf(b))
+    const others = this.#waiting.outOfLine()
+    for (const pull of others) pull.selection = selections.of(pull.request, pull.end)
+    const mayServe = (pull: Pull): boolean => this.#mayServe(pull)
+    // The bundler asks whether there is room for more than twice the ready messages.
+    const next = counts.ready === 0 ? [] : this.#waiting.first(2 * counts.ready + 1, mayServe)
+    const pulls = [...others.filter(mayServe), ...next]
+    const room = pulls.reduce((sum, { request }) => sum + request.max, 0)
+    const isHeld = this.bundler.holds(counts.ready, this.#waiting.mayAllWait ? room : 0, wakeAt - this.#leader.now)
+    if (!isServing || isPaused || counts.ready === 0 || isHeld) return others.filter(isComplete)
+    pulls.sort(compare)
     for (const pull of pulls) this.#findFollowers(pull)
     for (const pull of pulls) this.#giveReserved(pull)
     // If there is enough for all, a large request gets consecutive messages, which are stored and settled as one run.
-    const isEnough = counts.ready >= pulls.reduce((sum, { request }) => sum + request.max, 0)
+    const isEnough = counts.ready >= room
     const takesAll = ({ consumer, request }: Pull) =>
       consumer === undefined || (isEnough && request.max >= limits.groupBusyRecords)
-    const ranks = Map.groupBy(pulls, ({ consumer }) => consumer?.priority ?? 0)
-    for (const [priority, equals] of [...ranks].sort(([a], [b]) => b - a)) {
+    for (const [priority, equals] of Map.groupBy(pulls, priorityOf)) {
       let left = consumers.isOutranked(priority) ? equals.filter(({ consumer }) => consumer === undefined) : equals
       while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull, takesAll(pull)))
     }
-    for (const pull of pulls) this.#giveFollowers(pull)
+    const served = this.#waiting.outOfLine()
+    for (const pull of served) this.#giveFollowers(pull)
     this.#tell(pulls.filter(({ request }) => request.peeks))
-    return all.filter(isComplete)
+    return served.filter(isComplete)
   }
 
   answer(pulls: readonly Pull[]): void {
@@ -129,7 +111,7 @@ export class Dispatcher {
   }
 
   close(): void {
-    for (const { timer } of this.#waiting.values()) timer?.cancel()
+    for (const { timer } of this.#waiting.all.values()) timer?.cancel()
     this.bundler.close()
   }
 
@@ -150,7 +132,7 @@ export class Dispatcher {
 
   #repeat({ holder, number, isRepeat }: TakeRequest): Promise<Messages> | undefined {
     const { held, index, store } = this.#leader.state
-    const known = this.#waiting.get(holder)
+    const known = this.#waiting.all.get(holder)
     if (known?.request.number === number) return known.result.promise
     if (known !== undefined && known.request.number > number) return Promise.resolve(none)
     const [attempt] = /~.*/.exec(holder) ?? []
@@ -183,8 +165,10 @@ export class Dispatcher {
     const result = Promise.withResolvers<Messages & { isReady?: boolean }>()
     const end = leader.committedEnd
     leader.selections.decline(request)
-    const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, selection: undefined, followers: undefined }
-    this.#waiting.set(holder, { request, consumer, end, turn: this.nextTurn(), result, timer, isHurried, ...taken })
+    const selection = leader.selections.of(request, end)
+    const turn = consumer?.turn ?? this.nextTurn()
+    const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, followers: undefined }
+    this.#waiting.add({ request, consumer, end, turn, result, timer, isHurried, selection, ...taken })
     if (consumer !== undefined) {
       consumer.room = where === undefined ? (request.seat?.room ?? 0) : 0
       consumer.roomUntil = Number.POSITIVE_INFINITY
@@ -241,7 +225,7 @@ export class Dispatcher {
   #ownerOf({ key }: Lane, offset: number): Pull | Consumer | undefined {
     const holder = this.#owners.get(key)
     const [consumer, owner] =
-      holder === undefined ? [] : [this.#leader.consumers.keeperOf(holder), this.#waiting.get(holder)]
+      holder === undefined ? [] : [this.#leader.consumers.keeperOf(holder), this.#waiting.all.get(holder)]
     if (consumer === undefined || owner?.selection?.has(offset) === false) return undefined
     return owner?.selection && hasRoom(owner) ? owner : consumer
   }
@@ -314,15 +298,17 @@ export class Dispatcher {
     const { loans, state } = this.#leader
     pull.note = loans.lend(offset, pull.request, pull.note)
     if (pull.note === undefined) return false
-    pull.offsets.push(offset)
+    if (pull.offsets.push(offset) === 1) this.#waiting.takeOutOfLine(pull)
     pull.bytes += state.index.bytesOf(offset)
     if (pull.consumer !== undefined) pull.consumer.turn = this.nextTurn()
     if (pull.consumer?.room) pull.consumer.room--
     return true
   }
 
-  #answer({ request: { holder, number }, consumer, offsets, result, timer, isReady }: Pull): void {
-    this.#waiting.delete(holder)
+  #answer(pull: Pull): void {
+    const { request, consumer, offsets, result, timer, isReady } = pull
+    const { holder, number } = request
+    this.#waiting.delete(pull)
     timer?.cancel()
     if (consumer !== undefined) consumer.roomUntil = this.#leader.steadyNow + limits.queueImmediateMs
     if (offsets.length > 0) this.bundler.onDelivered()
@@ -364,10 +350,6 @@ function hasRoom({ offsets, request, bytes }: Pull): boolean {
   return offsets.length < request.max && bytes < limits.queueResponseBytes
 }
 
-function turnOf({ consumer, turn }: Pull): number {
-  return consumer?.turn ?? turn
-}
-
-function mayWait({ consumer, isHurried }: Pull): boolean {
-  return consumer !== undefined && !isHurried
+function isComplete({ offsets, isHurried, isReady, selection }: Pull): boolean {
+  return offsets.length > 0 || isReady || (isHurried && selection !== undefined)
 }
