@@ -307,8 +307,7 @@ class RunningPeer implements Peer {
     const { placement, presence, queues } = this.#running
     const list: TopicStatus[] = []
     const taken = new Map(placement.held())
-    for (const name of [...new Set([...taken.keys(), ...presence.topics()])].sort()) {
-      if (isOwn(name) || placement.isDeleted(name)) continue
+    for (const name of [...placement.known((name) => !isOwn(name))].sort()) {
       const held = taken.get(name)
       const carried = held !== undefined && held.because.length > 0
       const kinds = queues.rules.catalog.kindsOf(name)

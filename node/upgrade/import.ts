@@ -16,7 +16,7 @@ import { operatingErrors } from '../base/tasks.ts'
 import type { PeerId, TopicName } from '../base/types/common.ts'
 import { getOrAdd } from '../base/wire/maps.ts'
 import { forwardingQueue } from '../base/wire/namespace.ts'
-import { isOwn, readableTopicMax, schedulesTopic } from '../base/wire/topic.ts'
+import { isLogTopic, isOwn, readableTopicMax, schedulesTopic } from '../base/wire/topic.ts'
 import type { Members } from '../cluster/members/members.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import type { TopicRegistry } from '../cluster/registry/topics.ts'
@@ -232,7 +232,7 @@ export class Import implements StoredQueues, Importer {
 
   #survey(): void {
     const { placement, queues } = this.#options
-    const known = placement.known()
+    const known = placement.known((topic) => !isLogTopic(topic))
     this.#queues = new Set()
     this.#groups = new Map()
     for (const each of known) {

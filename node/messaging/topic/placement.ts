@@ -299,10 +299,9 @@ export class ReplicaPlacement {
     return (this.#held.has(topic) || this.#options.presence.carriersOf(topic).length > 0) && !this.isDeleted(topic)
   }
 
-  known(): Set<TopicName> {
-    const known = new Set([...this.#held.keys(), ...this.#options.presence.topics()])
-    for (const topic of known) if (this.isDeleted(topic)) known.delete(topic)
-    return known
+  known(isWanted = (_topic: TopicName): boolean => true): Set<TopicName> {
+    const topics = [...this.#held.keys(), ...this.#options.presence.topics()]
+    return new Set(topics.filter((topic) => isWanted(topic) && !this.isDeleted(topic)))
   }
 
   async close(): Promise<void> {
