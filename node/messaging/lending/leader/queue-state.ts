@@ -55,8 +55,8 @@ export interface Facts {
   readonly isRead?: boolean
 }
 
-/** `time` is the clock of the leader `by` at the write. */
-type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][]; time: number; by: PeerId }
+/** `time` is the clock of the leader `by` at the write. The pages of release 0.4.0 have neither. */
+type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][]; time?: number; by?: PeerId }
 
 const factsRegister = 'queue'
 const pagePrefix = 'loans/'
@@ -122,10 +122,9 @@ export class QueueState implements Attachment {
     const first = offset - (offset % pageSpan)
     if (this.#loaded?.first !== first) {
       const page = jsonIn<StoredPage>(this.#partition.registers, pagePrefix + first)
-      const { notes: stored = [], runs = [] } = page ?? {}
+      const { notes: stored = [], runs = [], time = 0, by } = page ?? {}
       // The timeouts keep their lengths, whatever the clock of the earlier leader has shown.
-      const skewMs =
-        page === undefined ? 0 : skewOf(page.time, this.#logs.clock.now(), this.#logs.topics.behindMs(page.by))
+      const skewMs = by === undefined ? 0 : skewOf(time, this.#logs.clock.now(), this.#logs.topics.behindMs(by))
       const notes = stored.map((note) => ({
         ...note,
         until: note.until && Math.max(0, Math.ceil(note.until + skewMs)),
