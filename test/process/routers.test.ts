@@ -10,9 +10,9 @@ const reason = whyNoRouters()
 const testOnHosts = (name: string, act: (tools: TestTools) => Promise<void>) =>
   reason ? test.skip(name, reason) : test(name, act, { deadlineMs: 240_000 })
 
-async function startCluster(tools: TestTools, ports: RouterPorts) {
+async function startCluster(tools: TestTools, ports: RouterPorts, more = {}) {
   const internet = await Internet.on(tools)
-  const options = { join: [1, 2].map((n) => `/ip4/203.0.113.${n}/tcp/4001`), expectPeers: 5 }
+  const options = { join: [1, 2].map((n) => `/ip4/203.0.113.${n}/tcp/4001`), expectPeers: 5, ...more }
   const hosts = [await internet.publicHost(1), await internet.publicHost(2)]
   for (const n of [1, 2, 3]) hosts.push((await internet.site(n, ports)).host)
   const peers = await Promise.all(hosts.map((host) => startOn(tools, host, options)))
@@ -86,11 +86,11 @@ testOnHosts(
 testOnHosts(
   'peers behind routers that keep ports connect directly, and go on without the public peers',
   async (tools) => {
-    const { publics, sites } = await startCluster(tools, 'keep')
+    const { publics, sites } = await startCluster(tools, 'keep', { keep: 5 })
     const [a, , c] = sites
     await until(async () => (await connectionsBetween(sites)).every((each) => each && !each.relay), patienceMs)
     assert.match((await friendOf(a, c)).addresses[0], '/ip4/203.0.113.103/')
-    // With five voters, the three sites are a majority.
+    // With five voters, which `keep` gives the queue, the three sites are a majority.
     await a.call('createLog', 5)
     await c.call('consume')
     await work(a, c, [1, 2])
