@@ -91,7 +91,7 @@ export class QueueIndex<Note> {
   }
 
   /** Sets the end of a lent message's visibility timeout. */
-  setTimeout(offset: number, until: number): void {
+  setDeadline(offset: number, until: number): void {
     const page = this.#pageOf(offset) as Page<Note>
     page.until ??= new Float64Array(pageSpan)
     page.until[offset % pageSpan] = until
@@ -101,7 +101,7 @@ export class QueueIndex<Note> {
 
   /** Moves the end of a lent message's visibility timeout. */
   postpone(offset: number, ms: number): void {
-    this.setTimeout(offset, Math.max(1, (this.#pageOf(offset)?.until?.[offset % pageSpan] ?? 0) + ms))
+    this.setDeadline(offset, Math.max(1, (this.#pageOf(offset)?.until?.[offset % pageSpan] ?? 0) + ms))
   }
 
   /** Changes the standing of a message that is in the index. Undefined removes the message. */

@@ -87,7 +87,7 @@ export class Loans {
   start(offset: number): void {
     const isLent = this.#state.index.standingOf(offset) === 'lent'
     if (!this.#leader.partition.invariants.check(isLent, 'loan: only a lent message is delivered')) return
-    this.#state.index.setTimeout(offset, this.#leader.now + this.#leader.settings.visibilityMs)
+    this.#state.index.setDeadline(offset, this.#leader.now + this.#leader.settings.visibilityMs)
   }
 
   /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */

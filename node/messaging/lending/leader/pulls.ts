@@ -1,4 +1,4 @@
-/** The requests that wait for messages. Idle consumers stand in line, so that a message costs the same with thousands. */
+/** The requests that wait for messages. Idle consumers stand in line, so that a message costs the same with many. */
 import type { Timer } from '../../../base/ports.ts'
 import { bisect } from '../../../base/wire/bisect.ts'
 import type { Holder, Messages, TakeRequest } from '../calls.ts'
