@@ -55,7 +55,7 @@ export interface Facts {
   readonly isRead?: boolean
 }
 
-/** `time` is the clock of the leader `by` at the write. The pages of release 0.4.0 have neither. */
+/** `time` is the clock of the leader `by` at the write. A stored page may lack both. */
 type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: number][]; time?: number; by?: PeerId }
 
 const factsRegister = 'queue'
