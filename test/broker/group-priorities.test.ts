@@ -1,9 +1,9 @@
-/** The priorities of consumers in a queue with message groups. All times are virtual. */
+/** The priorities of consumers in a queue, with and without message groups. All times are virtual. */
 import * as assert from 'uvu/assert'
 import { sendHeaders } from '../../node/base/message/headers.ts'
 import { withMesh } from '../cluster/claim/mesh.ts'
 import { suite } from '../helper/suite.ts'
-import { clientOf, textOf } from './client.ts'
+import { clientOf, numbers, textOf } from './client.ts'
 
 const test = suite('broker')
 
@@ -43,6 +43,22 @@ for (const [where, at] of [
       await send('i1')
       assert.ok(['g2', 'i1'].every((text) => low.texts().includes(text)))
     }))
+
+test('the higher priority fills all its credit, also the part that it has freed while it waited', () =>
+  withMesh(3, async ({ hosts, world }) => {
+    const clients = hosts.map((host) => clientOf(host))
+    await clients[0].declare('jobs', 'durable')
+    const high = await clients[1].consume('jobs', { priority: 5, credit: 4, isAcking: false })
+    const low = await clients[2].consume('jobs')
+    await world.sleep(3_000)
+    await clients[0].send('jobs', ['first'])
+    await world.sleep(1_000)
+    await hosts[1].within(() => high.got.pop().ack())
+    await world.sleep(3_000)
+    await clients[0].send('jobs', numbers(10))
+    await world.sleep(3_000)
+    assert.equal([high.got.length, low.got.length], [4, 6])
+  }))
 
 test('a backlog keeps the order of its groups while consumers of three priorities fill up and drain', () =>
   withMesh(3, async ({ hosts, world }) => {

@@ -38,8 +38,15 @@ export interface TakeRequest {
   /** If true, the request takes nothing. It ends when a message is ready for the consumer. */
   readonly peeks?: boolean
   readonly defaults?: ClientDefaults | undefined
-  /** Set for a consumer. `room` is its whole credit, which can exceed `max`. */
-  readonly seat?: { readonly isExclusive: boolean; readonly room: number; readonly priority?: number | undefined }
+  /** Set for a consumer. */
+  readonly seat?: {
+    readonly isExclusive: boolean
+    /** The consumer's whole credit, which can exceed `max`. */
+    readonly room: number
+    /** The credit that it has once its messages in flight are settled. */
+    readonly capacity: number
+    readonly priority?: number | undefined
+  }
 }
 
 /** Consecutive messages that have the same facts. `attempt`, `token` and `firstAt` are 0 for browsed messages. */

@@ -203,7 +203,7 @@ export class LogConsumer<T> extends PullIterator<DeliveredRecord<T>> implements 
     if (queue === undefined || this.#take !== undefined || this.isOver || this.waiting === 0 || room <= 0) return
     const declined = this.#declined && { id: this.#declined.id, offsets: this.#declined.offsets.splice(0) }
     const wanted = { max: Math.min(room, this.#size), waitMs: limits.queuePollMs, where: this.#where, declined }
-    const asker = { ...queue.askerOf(seat, room), number: ++this.#takes }
+    const asker = { ...queue.askerOf(seat, room, this.#inFlight), number: ++this.#takes }
     const take = new Take(queue, { ...asker, ...wanted }, queue.settler.returned())
     this.#take = take
     take.result

@@ -139,9 +139,10 @@ export class LogQueue {
   }
 
   /** Returns the fields with which a consumer's request begins. */
-  askerOf(seat: Seat, room: number): Pick<calls.TakeRequest, 'holder' | 'seat' | 'defaults'> {
+  askerOf(seat: Seat, room: number, inFlight = 0): Pick<calls.TakeRequest, 'holder' | 'seat' | 'defaults'> {
     const { isExclusive = false, priority, defaults } = seat
-    return { holder: this.holderOf(seat), seat: { isExclusive, priority: priority || undefined, room }, defaults }
+    const asked = { isExclusive, priority: priority || undefined, room, capacity: room + inFlight }
+    return { holder: this.holderOf(seat), seat: asked, defaults }
   }
 
   async receive<T>(asked: Receiving, codec: Codec, client?: object): Promise<DeliveredRecord<T>[]> {

@@ -11,6 +11,8 @@ export interface Consumer {
   /** The credit that the consumer has not used. It counts until `roomUntil`, by when the consumer should ask again. */
   room: number
   roomUntil: number
+  /** How many messages the consumer can hold. Settling one makes room, of which a waiting request does not tell. */
+  capacity: number
   /** The sticky groups whose messages the consumer has in flight. */
   readonly lanes: Set<Lane>
   /** The first messages of the consumer's idle groups, which came up while the consumer had no room. */
@@ -65,7 +67,7 @@ export class ConsumerRegistry {
     const { peer } = processOf(holder)
     if (!this.#hasConsumer(peer)) this.#leader.events.add({ type: 'joined', peer })
     const lanes = [...((!isFifo && state.held.get(holder)) || [])].flatMap((offset) => state.index.laneOf(offset) ?? [])
-    const idle = { room: 0, roomUntil: 0, busyAt: 0, toldUntil: 0, reserved: new Set<number>() }
+    const idle = { room: 0, roomUntil: 0, capacity: 0, busyAt: 0, toldUntil: 0, reserved: new Set<number>() }
     const consumer = { ...idle, priority, lanes: new Set(lanes), turn: this.#leader.dispatcher.nextTurn() }
     this.all.set(holder, consumer)
     return consumer
@@ -119,13 +121,14 @@ export class ConsumerRegistry {
 
   /** Whether a consumer with a higher priority has room, or waits to become the single active consumer. */
   isOutranked(priority: number): boolean {
-    const { isSingleActive, steadyNow } = this.#leader
-    return this.all
-      .values()
-      .some(
-        (consumer) =>
-          consumer.priority > priority && (isSingleActive || (consumer.room > 0 && consumer.roomUntil > steadyNow)),
-      )
+    for (const [holder, consumer] of this.all)
+      if (consumer.priority > priority && (this.#leader.isSingleActive || this.#hasRoom(holder, consumer))) return true
+    return false
+  }
+
+  #hasRoom(holder: Holder, { room, roomUntil, capacity }: Consumer): boolean {
+    const { state, steadyNow } = this.#leader
+    return roomUntil > steadyNow && (room > 0 || capacity > (state.held.get(holder)?.size ?? 0))
   }
 
   /** Applies the rule `singleActive`. An outranked consumer stays active until it has settled its messages. */

@@ -170,7 +170,9 @@ export class Dispatcher {
     const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, followers: undefined }
     this.#waiting.add({ request, consumer, end, turn, result, timer, isHurried, selection, ...taken })
     if (consumer !== undefined) {
-      consumer.room = where === undefined ? (request.seat?.room ?? 0) : 0
+      const seat = where === undefined ? request.seat : undefined
+      consumer.room = seat?.room ?? 0
+      consumer.capacity = seat?.capacity ?? 0
       consumer.roomUntil = Number.POSITIVE_INFINITY
       consumer.toldUntil = 0
     }
