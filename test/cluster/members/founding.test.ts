@@ -111,6 +111,45 @@ for (const size of [1, 3])
       })
     }))
 
+test('consumers, polls and event readers of a queue that loses its name go on with the other queue', () =>
+  withMesh(0, async ({ world, add, until }) => {
+    const left = await add({ join: [] })
+    await world.sleep(3_000)
+    await on(left, (peer) => peer.queue('jobs', { maxReceives: 0 }).stats())
+    const right = await add({ join: [] })
+    await world.sleep(3_000)
+    const seen = []
+    const stop = new AbortController()
+    const work = async (jobs) => {
+      for await (const job of jobs.consume({ where: "kind = 'consumed'", signal: stop.signal })) {
+        seen.push(job.value)
+        await job.ack()
+      }
+    }
+    const poll = async (jobs) => {
+      while (!seen.includes('polled'))
+        for (const job of await jobs.receive({ where: "kind = 'polled'", waitMs: 20_000 })) seen.push(job.value)
+    }
+    const watch = async (jobs) => {
+      for await (const { type, peer } of jobs.events()) if (type === 'joined' && peer === left.peer.id) break
+    }
+    const jobs = await on(right, (peer) => peer.queue('jobs', { maxReceives: 0 }))
+    await on(right, () => jobs.stats())
+    const running = on(right, () => Promise.all([work(jobs), poll(jobs), watch(jobs)]))
+    await world.sleep(3_000)
+    await add({ join: [left, right] })
+    await world.sleep(60_000)
+    await on(left, async (peer) => {
+      for (const kind of ['consumed', 'polled', 'other']) await peer.queue('jobs').send(kind, { headers: { kind } })
+      await peer.queue('jobs').consume({ where: "kind = 'other'", signal: stop.signal }).next()
+    })
+    await until(() => seen.length === 2, 30_000)
+    await world.sleep(1_000)
+    stop.abort()
+    await running
+    assert.equal(seen.sort(), ['consumed', 'polled'])
+  }))
+
 test('a server takes over what a peer in memory has confirmed before it', () =>
   simulate({ peers: [{ ephemeral: true }] }, async (world) => {
     const [app] = world.peers

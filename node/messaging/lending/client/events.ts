@@ -18,7 +18,7 @@ export class QueueEvents extends PullIterator<GroupEvent> {
     opening: LogQueue | Promise<LogQueue | undefined>,
     about: Pick<GroupEvent, 'topic'> = {},
   ): Promise<void> {
-    const queue = opening instanceof Promise ? await opening : opening
+    let queue = opening instanceof Promise ? await opening : opening
     let cursor: EventCursor | undefined
     while (queue !== undefined && !this.isOver) {
       const asking = queue.ask(eventsCall, { cursor }, limits.queuePollMs + limits.coordinatorCallMs)
@@ -27,6 +27,7 @@ export class QueueEvents extends PullIterator<GroupEvent> {
       for (const event of answer?.events ?? []) this.#events.push({ ...event, ...about })
       this.#events.splice(0, this.#events.length - limits.eventsMax)
       this.serve()
+      if (queue.isReplaced) queue = queue.logs.queues.open(queue.name)
     }
   }
 

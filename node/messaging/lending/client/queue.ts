@@ -68,7 +68,11 @@ export interface Browsing {
 export type LogCounts = calls.Counted & Pick<QueueStats, 'records'>
 
 export type ClientContext = LogContext & {
-  readonly queues: { readonly isDraining: boolean; onLent(queue: LogQueue): void }
+  readonly queues: {
+    readonly isDraining: boolean
+    open(name: TopicName): LogQueue | undefined
+    onLent(queue: LogQueue): void
+  }
 }
 
 export class LogQueue {
@@ -133,6 +137,11 @@ export class LogQueue {
     return this.logs.calls.ask(this.log.topic, call, request, timeoutMs)
   }
 
+  /** Whether to ask again. A replaced queue refuses every call at once, so a loop would never yield. */
+  mayRetry(error: unknown): boolean {
+    return isError(error, 'NoMajority') && !this.isReplaced
+  }
+
   /** Without a seat, returns a new name. */
   holderOf(seat?: Seat): calls.Holder {
     return `${peerOf(this.logs.me)}/${this.logs.run}/${seat === undefined ? ++this.#calls : `c${seat.id}`}`
@@ -162,7 +171,7 @@ export class LogQueue {
         if (lent?.length === 0 && leftMs === wanted.waitMs) return records
       } catch (error) {
         take.cancel()
-        if (!isError(error, 'NoMajority') || signal?.aborted || steady.now() >= end) throw error
+        if (!this.mayRetry(error) || signal?.aborted || steady.now() >= end) throw error
       } finally {
         this.#polls.delete(take)
       }

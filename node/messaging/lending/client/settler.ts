@@ -5,7 +5,7 @@
  */
 
 import { lingering } from '../../../base/async.ts'
-import { GrapevineError, isError } from '../../../base/errors.ts'
+import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { awaitedElsewhere } from '../../../base/tasks.ts'
 import { Round, Rounds } from '../../log-progress/rounds.ts'
@@ -134,7 +134,7 @@ export class Settler extends Rounds<QueueRound> {
           each.outcome.reject(error)
           each.committed.reject(error)
         }
-        if (isError(error, 'NoMajority')) continue
+        if (this.#queue.mayRetry(error)) continue
       }
       this.#acts -= round.acts.length
       this.#lingering.delete(round)

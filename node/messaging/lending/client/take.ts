@@ -3,7 +3,7 @@
  * gives its messages to another consumer. The messages of a late response are therefore returned unseen.
  */
 
-import { GrapevineError, isError } from '../../../base/errors.ts'
+import { GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { PeerId } from '../../../base/types/common.ts'
 import type { Opened } from '../../topic/message.ts'
@@ -92,7 +92,7 @@ export class Take {
       try {
         return await queue.ask(takeCall, request, wanted.waitMs + limits.coordinatorCallMs)
       } catch (error) {
-        if (!isError(error, 'NoMajority') || wanted.seat === undefined || wanted.waitMs === 0) throw error
+        if (!queue.mayRetry(error) || wanted.seat === undefined || wanted.waitMs === 0) throw error
       }
     }
   }
