@@ -43,8 +43,8 @@ export interface TakeRequest {
     readonly isExclusive: boolean
     /** The consumer's whole credit, which can exceed `max`. */
     readonly room: number
-    /** The credit that it has once its messages in flight are settled. */
-    readonly capacity: number
+    /** Its messages in flight, which add to the credit when they are settled. */
+    readonly held?: number | undefined
     readonly priority?: number | undefined
   }
 }

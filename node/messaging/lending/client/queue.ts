@@ -150,7 +150,7 @@ export class LogQueue {
   /** Returns the fields with which a consumer's request begins. */
   askerOf(seat: Seat, room: number, inFlight = 0): Pick<calls.TakeRequest, 'holder' | 'seat' | 'defaults'> {
     const { isExclusive = false, priority, defaults } = seat
-    const asked = { isExclusive, priority: priority || undefined, room, capacity: room + inFlight }
+    const asked = { isExclusive, priority: priority || undefined, room, held: inFlight || undefined }
     return { holder: this.holderOf(seat), seat: asked, defaults }
   }
 

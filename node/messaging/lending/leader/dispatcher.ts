@@ -172,7 +172,7 @@ export class Dispatcher {
     if (consumer !== undefined) {
       const seat = where === undefined ? request.seat : undefined
       consumer.room = seat?.room ?? 0
-      consumer.capacity = seat?.capacity ?? 0
+      consumer.capacity = consumer.room + (seat?.held ?? 0)
       consumer.roomUntil = Number.POSITIVE_INFINITY
       consumer.toldUntil = 0
     }
