@@ -127,9 +127,11 @@ export class Migration {
     if (copies.length === 0) return
     const floor = this.#sent + 1
     const items = copies.map((record) => ({ number: ++this.#sent, record }))
+    let isTaken = false
     // These messages were confirmed, so no limit refuses them.
     const screen = {
       judge: (item: (typeof items)[number]) => {
+        isTaken = true
         const verdict = sends.judge(item)
         return verdict === 'full' ? undefined : verdict
       },
@@ -139,7 +141,9 @@ export class Migration {
     const append = { publisher: this.#publisher, floor, items, screen }
     for (;;) {
       leader.assertCurrent()
-      if (leader.act(() => partition.append(append, () => undefined))) break
+      // While disk space is short, the log drops an append before the screen sees it.
+      leader.act(() => partition.append(append, () => undefined))
+      if (isTaken) break
       await logs.clock.tasks.sleep(limits.logTickMs)
     }
     pass.moved += copies.length
