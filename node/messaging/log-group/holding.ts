@@ -232,7 +232,8 @@ export class Holding implements DeliverySource {
       this.#endDelivery(delivery, 'expired')
       this.#onFailedDelivery(delivery, 0).catch(this.#options.clock.tasks.reporting('expire a delivery', settleErrors))
     }
-    if (this.#reader.takeRedriven()) this.#reader.load()
+    // A read can fail, or miss a commit while it ends. An idle log has no later commit that would repeat the read.
+    if (this.#reader.takeRedriven() || this.#reader.isBehind) this.#reader.load()
     // Check for deliverable records on every tick, because a nacked record's redelivery delay may have ended.
     if (this.#window.waiting > 0) this.#options.onReady()
   }

@@ -35,6 +35,11 @@ export class ReadAhead {
     this.#readTo = options.progress.next
   }
 
+  /** Whether the replica has records that are not in the window yet. */
+  get isBehind(): boolean {
+    return this.#readTo < this.#options.copy.stableEnd
+  }
+
   close(): void {
     this.#isClosed = true
   }
