@@ -42,6 +42,8 @@ export const queueLimits = {
   queueGroupOwnersMax: 100_000,
   /** The attempt ids of receives whose age a leader remembers. A forgotten id counts as new. */
   queueAttemptIdsMax: 20_000,
+  /** The empty polls that a leader remembers. A repeat of a forgotten poll can hide a message until its timeout. */
+  queueEmptyPollsMax: 1_000,
   /** Priorities range from 0 (least urgent) to `queuePriorityMax`, as in JMS. `queuePriority` is the default. */
   queuePriorityMax: 9,
   queuePriority: 4,

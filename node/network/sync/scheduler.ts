@@ -322,7 +322,8 @@ export class FetchScheduler {
       if (stalled === undefined || this.#mayTakeLonger(missing, stalled, now)) continue
       const offer = missing.offers.get(stalled.peer)
       if (offer !== undefined) {
-        offer.waitUntil = now + passOverMs
+        // Passing over the only friend with an offer would stop the feed, and with it the commits of a pair.
+        if (missing.offers.size > 1) offer.waitUntil = now + passOverMs
         offer.failures++
       }
       const friend = this.#friendOf(stalled.peer)

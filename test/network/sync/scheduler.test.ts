@@ -382,9 +382,8 @@ test('a friend on a slow line is waited for while pieces come, unless another ha
   }
   assert.equal(told(scheduler.handle(offered(ann, 9), 0)), ['want 1 ann f1 1..9'])
   for (let turn = 1; turn <= 10; turn++) assert.equal(after(turn * stallMs), [])
-  assert.equal(after(10 * stallMs + 1), ['cancel 1 ann'])
-  const again = 21 * stallMs
-  assert.equal(after(again), ['want 2 ann f1 1..9'])
+  const again = 10 * stallMs + 1
+  assert.equal(after(again), ['cancel 1 ann', 'want 2 ann f1 1..9'])
   scheduler.handle(offered(ben, 9), again)
   assert.equal(after(again + stallMs + 1), ['cancel 2 ann', 'want 3 ben f1 1..9'])
 })

@@ -19,6 +19,8 @@ export class Dispatcher {
   readonly #owners = new Map<string, Holder>()
   /** When each attempt id was first used. */
   readonly #attempts = new Map<string, number>()
+  /** The latest polls that got an empty answer. Their callers may have gone, so a second copy must take nothing. */
+  readonly #emptyPolls = new Map<Holder, true>()
   #turns = 0
   readonly bundler: Bundler
 
@@ -52,7 +54,9 @@ export class Dispatcher {
     const isExclusive = seat?.isExclusive || leader.queue.group?.type === 'exclusive'
     let consumer = seat && leader.act(() => leader.consumers.enter(holder, isExclusive, seat.priority))
     if (typeof consumer === 'string') consumer = await leader.consumers.admit(holder, isExclusive, seat?.priority)
-    const answer = await this.#serve(request, consumer)
+    // A poll can wait for a commit before it gets here. Its caller may have given up by now.
+    const isAbandoned = !seat && leader.logs.steady.now() - arrivedAt >= request.waitMs + limits.coordinatorCallMs
+    const answer = isAbandoned ? none : await this.#serve(request, consumer)
     if (isExclusive && request.max === 0) await leader.state.store.saved()
     const asOf = request.sentAt + leader.logs.steady.now() - arrivedAt
     const { settings, state } = leader
@@ -314,6 +318,7 @@ export class Dispatcher {
     timer?.cancel()
     if (consumer !== undefined) consumer.roomUntil = this.#leader.steadyNow + limits.queueImmediateMs
     if (offsets.length > 0) this.bundler.onDelivered()
+    else if (request.seat === undefined) setRecent(this.#emptyPolls, holder, true, limits.queueEmptyPollsMax)
     result.resolve(offsets.length === 0 ? { ...none, isReady } : this.#deliver(holder, number, offsets))
   }
 
