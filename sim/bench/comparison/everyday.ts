@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { withBrokers } from '../brokers.ts'
-import type { Aim, Comparison, Turn } from '../compare.ts'
+import type { Aim, Comparison } from '../compare.ts'
 import {
   amqpService,
   apiService,
@@ -134,7 +134,10 @@ function comparisonOf(everyday: Everyday): Comparison<string> {
   }
 }
 
-async function withServers(system: Served | System, act: (servers: Servers) => Promise<Turn>): Promise<Turn> {
+export async function withServers<T>(
+  system: Pick<Served, 'start'> | System,
+  act: (servers: Servers) => Promise<T>,
+): Promise<T> {
   if (!('connect' in system)) return withBrokers(system.start, act)
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-bench-'))
   try {

@@ -9,6 +9,7 @@ import amqp from 'amqplib'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import mqtt from 'mqtt'
 import rhea, { type Delivery, type EventContext } from 'rhea'
+import { inBatches } from '../batches.ts'
 
 /** The `HOST:PORT` of each protocol on one peer. */
 export type Ports = Record<'amqp' | 'sqs' | 'kafka' | 'mqtt' | 'stomp' | 'pulsar', string>
@@ -65,23 +66,6 @@ function overAmqp(type: 'classic' | 'quorum'): Client {
       })
       return link
     },
-  }
-}
-
-/** Collects the bodies of one turn of the event loop into requests. */
-function inBatches(size: number, sendAll: (bodies: string[]) => Promise<unknown>): Producer['send'] {
-  let open: { bodies: string[]; sent: Promise<unknown> } | undefined
-  return (body) => {
-    if (open === undefined || open.bodies.length === size) {
-      const bodies: string[] = []
-      const sent = new Promise(setImmediate).then(() => {
-        if (open?.bodies === bodies) open = undefined
-        return sendAll(bodies)
-      })
-      open = { bodies, sent }
-    }
-    open.bodies.push(body)
-    return open.sent
   }
 }
 

@@ -11,13 +11,22 @@ export interface BrokerCommand {
   args: string[]
 }
 
-export async function servingPeers(
+export function servingPeers(
   protocol: string,
   folder: string,
   count: number,
   checkout?: string,
 ): Promise<BrokerCommand[]> {
-  const command = builtFile('cli/main.js', checkout)
+  return peersRunBy(builtFile('cli/main.js', checkout), protocol, folder, count)
+}
+
+/** `command` is the main file of the command line, built or not. */
+export async function peersRunBy(
+  command: string,
+  protocol: string,
+  folder: string,
+  count: number,
+): Promise<BrokerCommand[]> {
   const ports = await Promise.all(
     Array.from({ length: count }, async () => ({ port: await freePort(), mesh: await freePort() })),
   )

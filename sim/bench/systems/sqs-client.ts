@@ -158,7 +158,7 @@ function textOf(value: Uint8Array): string {
   return Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64')
 }
 
-function checkBatch(answer: unknown, count: number): void {
+export function checkBatch(answer: unknown, count: number): void {
   const { Successful = [] } = answer as { Successful?: unknown[] }
   if (Successful.length !== count) throw new Error(`a part of a batch failed: ${JSON.stringify(answer)}`)
 }
