@@ -1,6 +1,8 @@
 /** Entry point of `npm run bench`. See docs/reference/performance.md, "Measure it yourself". */
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
+import { readReport } from './breadth/report.ts'
+import { type BreadthOptions, runBreadth } from './breadth/run.ts'
 import { type Comparison, compare, comparedText } from './compare.ts'
 import { comparisonsOf } from './comparison/all.ts'
 import { withEarlier } from './comparison/earlier.ts'
@@ -49,6 +51,14 @@ function pathFor(act: (path: string) => unknown): (path: string) => string {
     } catch (error) {
       throw new InvalidArgumentError(error instanceof Error ? error.message : String(error))
     }
+  }
+}
+
+function patternOf(text: string): RegExp {
+  try {
+    return new RegExp(text)
+  } catch (error) {
+    throw new InvalidArgumentError(String(error))
   }
 }
 
@@ -229,5 +239,18 @@ program
     console.log(json ? JSON.stringify({ ...result, ratioMax }) : text.join('\n'))
     process.exitCode = result.ratio > ratioMax ? 1 : 0
   })
+
+program
+  .command('breadth')
+  .description('Times each feature through each interface, and lists the worst ratios: exit 1 if Grapevine fails.')
+  .option('--seed <n>', 'draws the sizes and the number of objects of one shape', wholeFrom(0), 1)
+  .option('--filter <regexp>', 'only the rows whose name matches, such as "^(mqtt|embedded) subject"', patternOf)
+  .option('--cell-ms <ms>', 'how long each feature is timed', wholeFrom(1), 100)
+  .option('--checkout <folder>', 'measures this built checkout of Grapevine instead')
+  .option('--source', 'runs the source of the checkout, which needs no build but starts more slowly')
+  .option('--no-rivals', 'compares only with the fastest interface of Grapevine')
+  .option('--against <file>', 'also lists the worst rows of this output of --json, then and now', pathFor(readReport))
+  .option('--json', 'one line of JSON, with the tables on stderr')
+  .action((options: BreadthOptions) => runBreadth(options, onProgress))
 
 await program.parseAsync()
