@@ -2,9 +2,11 @@ import type { Echo, Inbox, Lane } from './client.ts'
 
 /** Request and reply through two objects, one for each direction. Takes one request at a time. */
 export async function echoThrough(lane: Lane, name: string, bytesMax: number): Promise<Echo> {
-  const [requests, replies] = [`${name}q`, `${name}r`]
+  const requests = `${name}q`
+  const replies = `${name}r`
   for (const each of [requests, replies]) await lane.declare(each)
-  const [ask, answer] = [lane.sender(requests, bytesMax), lane.sender(replies, bytesMax)]
+  const ask = lane.sender(requests, bytesMax)
+  const answer = lane.sender(replies, bytesMax)
   const unsettled: Promise<unknown>[] = []
   const errors: unknown[] = []
   let reply: PromiseWithResolvers<string> | undefined

@@ -34,7 +34,8 @@ const responder: Feature[] = ['request']
 const native: Offer = { queue: all, topic: all, subject: all, log: all, responder }
 
 export function interfaces(): Interface[] {
-  const [jms, pulsar] = [jmsSystems(), pulsarSystems()]
+  const jms = jmsSystems()
+  const pulsar = pulsarSystems()
   const activeMq = jms.systems.activemq as Served
   const rabbit: Rival = { name: 'rabbitmq', system: rabbitMq }
   const declaring: Feature[] = ['declare', ...sending]
@@ -87,6 +88,7 @@ export function interfaces(): Interface[] {
 }
 
 const activeMqWithStomp: Served['start'] = async (folder) => {
-  const [openWire, port] = [await freePort(), await freePort()]
+  const openWire = await freePort()
+  const port = await freePort()
   return [{ port, program: 'java', args: [...javaArgs('ActiveMq'), String(openWire), folder, String(port)] }]
 }

@@ -31,7 +31,9 @@ const featuresOf: Record<Trial['work'], Feature[]> = {
 }
 export const everyFeature: readonly Feature[] = Object.values(featuresOf).flat()
 
-const [smallBytes, largeBytes, manyObjects] = [100, 65_536, 30]
+const smallBytes = 100
+const largeBytes = 65_536
+const manyObjects = 30
 const drawn = { sizes: 64, bytesMin: 16, objectsMax: 8 }
 
 function fixedShape(bytes: number, objects: number): Shape {
@@ -51,7 +53,8 @@ export function rowNameOf(via: string, { kind, shape }: Trial, feature: Feature)
 }
 
 export function trialsOf(via: string, offer: Offer, seed: number, filter = /(?:)/): Trial[] {
-  const [small, large] = [fixedShape(smallBytes, 1), fixedShape(largeBytes, 1)]
+  const small = fixedShape(smallBytes, 1)
+  const large = fixedShape(largeBytes, 1)
   const works: Pick<Trial, 'work' | 'shape'>[] = [
     ...[small, large, drawnShape(seed), fixedShape(smallBytes, manyObjects)].map((shape) => ({
       work: 'pass' as const,

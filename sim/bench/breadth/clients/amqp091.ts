@@ -6,7 +6,8 @@ const directReplies = 'amq.rabbitmq.reply-to'
 
 export async function openAmqp091({ port }: Target): Promise<Required<Omit<Client, 'subject'>>> {
   const open = () => connect(`amqp://127.0.0.1:${port}`, { noDelay: true })
-  const [senders, workers] = [await open(), await open()]
+  const senders = await open()
+  const workers = await open()
   const channel = await senders.createConfirmChannel()
   const publisher = (exchange: string, key: string) => (body: string) =>
     new Promise<void>((resolve, reject) => {
@@ -47,7 +48,8 @@ export async function openAmqp091({ port }: Target): Promise<Required<Omit<Clien
 
 /** Transient requests in an exclusive queue, with direct replies. */
 async function echoDirectly(callers: ChannelModel, workers: ChannelModel, name: string): Promise<Echo> {
-  const [caller, worker] = [await callers.createChannel(), await workers.createChannel()]
+  const caller = await callers.createChannel()
+  const worker = await workers.createChannel()
   let onReply: (body: string) => void
   const onRequest = (message: ConsumeMessage | null) =>
     message && worker.sendToQueue(message.properties.replyTo, message.content)

@@ -11,7 +11,8 @@ export async function openAmqp10(target: Target): Promise<Client> {
     await once(connection, 'connection_open')
     return connection
   }
-  const [senders, workers] = [await open(), await open()]
+  const senders = await open()
+  const workers = await open()
   const laneOf = (prefix: string, terms: Partial<Source> = {}): Lane => {
     const attach = (name: string, credit: number) =>
       workers.open_receiver({ name, source: { ...terms, address: prefix + name }, credit_window: credit })

@@ -20,7 +20,8 @@ function start(main: string, libraries = '', { port, folder }: Target): (kind: S
   const program = spawn('java', ['-Xmx1G', '-cp', libraries + delimiter + classes, main, String(port)])
   const waiting = new Map<string, () => void>()
   const inboxes = new Map<string, Inbox>()
-  let [nextId, log] = [0, '']
+  let nextId = 0
+  let log = ''
   program.stderr.on('data', (text) => {
     log = `${log}${text}`.slice(-500)
   })

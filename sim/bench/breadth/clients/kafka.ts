@@ -9,7 +9,8 @@ const batchBytesMax = 1_000_000
 export async function openKafka({ port }: Target): Promise<Client> {
   const retry = { retries: 20, initialRetryTime: 20, maxRetryTime: 1_000 }
   const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING, retry })
-  const [admin, producer] = [kafka.admin(), kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })]
+  const admin = kafka.admin()
+  const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
   await Promise.all([admin.connect(), producer.connect()])
   return {
     log: {

@@ -59,7 +59,8 @@ class StompConnection {
 }
 
 export async function openStomp({ port }: Target): Promise<Client> {
-  const [sender, worker] = [new StompConnection(port), new StompConnection(port)]
+  const sender = new StompConnection(port)
+  const worker = new StompConnection(port)
   await Promise.all([sender.login('sender'), worker.login('worker')])
   const laneOf = (prefix: string, termsOf: (name: string) => Headers): Lane => {
     const subscribe = async (id: string) => {
