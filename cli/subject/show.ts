@@ -31,7 +31,7 @@ export async function subscribe(
       const acked = message.ack()
       // An acknowledgement that fails only causes a redelivery, so the next message need not wait for it.
       if (++printed < count) acked.catch(tellIfUnexpected)
-      else return acked
+      else return await acked
     }
   }
   await withPeer(options, read, stopSignal(), true)
