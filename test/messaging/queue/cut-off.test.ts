@@ -28,6 +28,8 @@ test(
     simulate({ peers: 3, seed: 3 }, async (world) => {
       const [sender, left, right] = world.peers as [SimulatedPeer, SimulatedPeer, SimulatedPeer]
       const handled: number[] = []
+      // The sender creates the queue, and so leads it. Replacing a silent leader would take six of the eight seconds.
+      await open(sender).receive()
       await Promise.all([left, right].map((peer) => open(peer).receive()))
       for (let i = 0; i < 300; i++) await open(sender).send(i)
       for (const peer of [left, right]) work(peer, (value) => handled.push(value))

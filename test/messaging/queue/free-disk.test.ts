@@ -197,6 +197,8 @@ for (const reader of ['group', 'named subscription'])
           await subscription.close()
         }
         const done = work(worker)
+        // A new queue moves its leader, which can store one job in the topic twice. Readers skip the second copy.
+        await world.sleep(30_000)
         await send(sender, 60)
         await world.until(() => done.length === 60)
         await world.sleep(30_000)

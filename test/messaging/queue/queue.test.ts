@@ -132,8 +132,8 @@ test('refused and released records come again, at once or after a while', () =>
     await first?.release()
     const [second] = await queue.receive({ waitMs: 100 })
     assert.is(second?.attempt, 2)
-    await second?.nack({ delayMs: 5_000 })
     const refused = world.now
+    await second?.nack({ delayMs: 5_000 })
     const [third] = await queue.receive({ waitMs: 20_000 })
     assert.is(third?.attempt, 3)
     assert.ok(world.now - refused >= 5_000 && world.now - refused < 5_500)

@@ -89,8 +89,8 @@ const visibility: Rule<3>[] = [
       await a.send('one')
       const record = await one(b)
       await world.sleep(5_000)
-      await record.extend(6_000)
       const changed = world.now
+      await record.extend(6_000)
       assert.equal(await c.receive({ waitMs: 5_500 }), [])
       await one(c)
       between(world.now - changed, 6_000, 6_000 + lateMs)
