@@ -96,9 +96,7 @@ async function counted(world: World, act: () => Promise<number>): Promise<Costs>
     watch(FeedWriter.prototype, 'seal', () => costs.batches++),
     watch(sodium(), 'crypto_sign_detached', () => costs.signatures++),
     watch(sodium(), 'crypto_sign_verify_detached', () => costs.verifications++),
-    watch(StreamLink.prototype, 'sendMany', (frames) => {
-      costs.frames += (frames as unknown[]).length
-    }),
+    watch(StreamLink.prototype, 'send', () => costs.frames++),
   ]
   world.network.onSend = () => void costs['socket writes']++
   addDisks(-1)

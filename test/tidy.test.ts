@@ -45,6 +45,7 @@ const layers: string[][] = [
     'invariant',
     'pull-iterator',
     'async',
+    'turn',
   ],
   ['feed', 'store', 'message', 'namespace', 'peer-events', 'diagnosis'],
   ['host', 'friends', 'presence'],

@@ -61,6 +61,8 @@ export interface WriteOptions {
   isSynced?: boolean
   /** Marks an unsynced write that the journal makes durable. It needs no preallocation, and does not yield. */
   isJournaled?: boolean
+  /** Marks a write that follows the turn's frames, so it need not yield to them before it blocks the thread. */
+  isEndOfTurn?: boolean
 }
 
 /** An open file. Failed calls reject with Node's error codes, such as `ENOSPC` and `EIO`. */

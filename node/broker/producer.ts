@@ -7,7 +7,7 @@
 import { Wakeup } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
-import type { Outgoing, PublishOptions, TopicName } from '../base/types.ts'
+import type { Headers, Outgoing, PublishOptions, TopicName } from '../base/types.ts'
 import { getOrAdd } from '../base/wire/maps.ts'
 import { Rerouting } from '../messaging/routing/rerouting.ts'
 import type { Outcomes } from '../messaging/topic/sender.ts'
@@ -59,6 +59,11 @@ interface Batch {
 
 type Others = ReturnType<NonNullable<Destination['sendToOthers']>>
 const noOthers: Others = []
+
+/** A sender caches the encoding of headers by their object. */
+const noHeaders: Headers = {}
+const confirmed: PublishOptions = {}
+const unconfirmed: PublishOptions = { confirm: 0 }
 
 export class Producer {
   outcomes: SendOutcomes
@@ -131,7 +136,7 @@ export class Producer {
     this.#flushBatches()
     const destination = this.#destinationOf(envelope)
     const { targets, flow } = destination
-    const [{ name, headers = {}, overhead }] = targets as [Target]
+    const [{ name, headers = noHeaders, overhead }] = targets as [Target]
     flow?.onPublished(1, false, bodies.length)
     const { outcomes } = this
     const tag = outcomes.onRouted(1, bodies.length)
@@ -180,7 +185,7 @@ export class Producer {
   }
 
   get #confirming(): PublishOptions {
-    return this.outcomes.isConfirmed ? {} : { confirm: 0 }
+    return this.outcomes.isConfirmed ? confirmed : unconfirmed
   }
 
   #destinationOf(envelope: Envelope): Destination {

@@ -4,7 +4,7 @@ export const syncMutants: Mutant[] = [
   {
     name: 'skip-the-hash-check',
     file: 'node/storage/feed/chain.ts',
-    find: 'return body.length === head.fields.bodyBytes && sameBytes(sha256(body), head.fields.bodyHash)',
+    find: 'return batch.body.length === bodyBytes && sameBytes(bodyHashOf(batch), bodyHash)',
     replace: 'return body.length === head.fields.bodyBytes',
     breaks: 'G6',
     why: 'whoever passes a body on can change it',
@@ -36,7 +36,7 @@ export const syncMutants: Mutant[] = [
   {
     name: 'see-no-fork',
     file: 'node/storage/feed/chain.ts',
-    find: 'if (!headSigned(a) || !headSigned(b)) return undefined',
+    find: 'if ([a, b].some((head) => isLogHead(head.bytes) || !headSigned(head))) return undefined',
     replace: 'return undefined',
     breaks: 'G6',
     why: 'the proof of a fork is never recognised',

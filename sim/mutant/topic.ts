@@ -61,8 +61,8 @@ export const topicMutants: Mutant[] = [
   {
     name: 'wake-one-reader-only',
     file: 'node/storage/store/log.ts',
-    find: '        act()\n',
-    replace: '        act()\n        return\n',
+    find: '        act(appended)\n',
+    replace: '        act(appended)\n        return\n',
     breaks: 'G2',
     why: 'of several readers of a topic only the first is told that there is more',
   },

@@ -85,6 +85,9 @@ export const logLimits = {
    * counts as a protocol violation.
    */
   logMessageBytesMax: 17 * MiB,
+  /** A peer keeps this many first batches, up to this size, while it opens a replica. It fetches any others. */
+  logEarlyBatchesMax: 4,
+  logEarlyBatchBytesMax: 2 * KiB,
   /** How long a peer waits for news of a log that may just have been created, before it fails with `NoLog`. */
   logKnownMs: 2 * second,
   /** The longest pause between attempts to open the log protocol to a peer. */

@@ -1,5 +1,5 @@
 /** Limits for queues, requests and exchanges. */
-import { MiB, second } from './units.ts'
+import { KiB, MiB, second } from './units.ts'
 
 export const queueLimits = {
   /** The default visibility timeout of a queue, as in SQS, and the shortest allowed timeout. */
@@ -42,6 +42,12 @@ export const queueLimits = {
   queueGroupOwnersMax: 100_000,
   /** The attempt ids of receives whose age a leader remembers. A forgotten id counts as new. */
   queueAttemptIdsMax: 20_000,
+  /**
+   * A leader keeps this many batches below this size for their delivery. Larger batches go to the store's cache, and
+   * further ones are read from the disk.
+   */
+  queueRecentBatchesMax: 32,
+  queueRecentBatchBytes: 4 * KiB,
   /** The empty polls that a leader remembers. A repeat of a forgotten poll can hide a message until its timeout. */
   queueEmptyPollsMax: 1_000,
   /** Priorities range from 0 (least urgent) to `queuePriorityMax`, as in JMS. `queuePriority` is the default. */

@@ -69,6 +69,14 @@ export const storeLimits = {
   directSyncsMax: 8,
   /** A larger append syncs its own segment, because writing it twice costs more than a sync (guess). */
   journalEntryBytesMax: 128 * KiB,
+  /** An ordered log sends an append up to this size to the journal, however few logs are writing (guess). */
+  journalLogEntryBytesMax: 16 * KiB,
+  /**
+   * The journaled bytes that wait in memory, for one segment and for all. At either limit, a segment gets its bytes.
+   * The total is well below `diskReserveBytesMin`, so it fits on a disk that fills up suddenly.
+   */
+  journalHeldBytesMax: 64 * KiB,
+  journalHeldTotalBytesMax: 4 * MiB,
   /** A checkpoint begins when the journal's file has this size or this age. A replay reads a whole file (guess). */
   journalBytesMax: 32 * MiB,
   journalCheckpointMs: 5 * second,

@@ -67,6 +67,8 @@ export const syncLimits = {
   timeMsMax: 2 ** 48 - 1,
   /** Cached pairs of public key and peer id, at 300 B each. */
   identitiesMax: 1_000,
+  /** Cached ids of feeds, at 400 B each. Each batch of a further feed costs a hash. */
+  feedIdsMax: 10_000,
   /**
    * How often a peer checks whether its clock was set back, and how long it lets that news spread to other peers before
    * it uses the earlier time (guess).

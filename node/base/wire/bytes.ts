@@ -34,3 +34,29 @@ export function plain(bytes: Uint8Array): Uint8Array {
 export function buffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
+
+/** Like `subarray`, but returns a plain array, which is faster to create than a `Buffer`. */
+export function viewOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)
+}
+
+export function bytesOf(pieces: readonly Uint8Array[]): number {
+  let bytes = 0
+  for (const piece of pieces) bytes += piece.length
+  return bytes
+}
+
+const poolBytes = 16 * 1024
+let pool = new ArrayBuffer(0)
+let pooledBytes = 0
+
+/** Like `Buffer.allocUnsafe`, but returns a plain array. A short one shares its memory, so copy it to keep it. */
+export function pooled(length: number): Uint8Array {
+  if (length > poolBytes / 4) return plain(Buffer.allocUnsafe(length))
+  if (pooledBytes + length > pool.byteLength) {
+    pool = Buffer.allocUnsafeSlow(poolBytes).buffer
+    pooledBytes = 0
+  }
+  pooledBytes += length
+  return new Uint8Array(pool, pooledBytes - length, length)
+}

@@ -9,8 +9,9 @@ import type { FeedId, PeerId, TopicName } from '../types.ts'
 import { buffer, sameBytes, sha256 } from './bytes.ts'
 import { WireError } from './error.ts'
 import { peerIdOf, type SigningKey, verifySignature } from './key.ts'
+import { checksumOf, hashOfLogHead, isLogHead, isLogHeadIntact, readLogHead } from './log-head.ts'
 import { getOrAdd, setBounded } from './maps.ts'
-import { isTopicName } from './topic.ts'
+import { isLogTopic, isTopicName } from './topic.ts'
 
 export type Compression = 'none' | 'deflate-raw'
 
@@ -35,7 +36,7 @@ export interface Head {
 export interface SignedHead {
   readonly fields: Head
   readonly bytes: Uint8Array
-  /** The SHA-256 of `bytes`. The next head of the feed contains it as `prev`. */
+  /** The SHA-256 of `bytes`, or the checksum of a log's head. The next head of the feed contains it as `prev`. */
   readonly hash: Uint8Array
   readonly feed: FeedId
   readonly author: PeerId
@@ -84,7 +85,7 @@ const signers = new WeakMap<SigningKey, PeerId>()
 
 export function signHead(head: Head, key: SigningKey, feed = feedOf(head)): SignedHead {
   assert(sameBytes(head.author, key.publicKey), 'a head is signed with the key of its author')
-  const wrong = wrongWith(head)
+  const wrong = wrongWith(head) ?? wrongWithSigned(head)
   assert(wrong === undefined, wrong)
   const encoded = encodeHead(head)
   const bytes = encodeSigned(encoded, key.sign(Buffer.concat([signatureDomain, encoded])))
@@ -97,17 +98,21 @@ export function signHead(head: Head, key: SigningKey, feed = feedOf(head)): Sign
  */
 export function openHead(bytes: Uint8Array): SignedHead {
   if (bytes.length > limits.headBytesMax) throw new WireError('a head is too large')
-  const own = new Uint8Array(bytes)
-  const { encoded } = splitSigned(own)
-  const head = decodeHead(encoded)
+  return openOwnHead(new Uint8Array(bytes))
+}
+
+/** Like `openHead`, but keeps `own` instead of a copy. */
+export function openOwnHead(own: Uint8Array): SignedHead {
+  const isSigned = !isLogHead(own)
+  const head = isSigned ? decodeHead(splitSigned(own).encoded) : readLogHead(own)
   const known = knownFeed(head)
-  const wrong = wrongWith(head, known !== undefined)
+  const wrong = wrongWith(head, known !== undefined) ?? (isSigned ? wrongWithSigned(head) : wrongWithUnsigned(head))
   if (wrong !== undefined) throw new WireError(wrong)
   const { id, peer, topic, author } = known ?? newFeed(head)
   // The heads of a feed share these, and a map finds a string fastest that it has seen before.
   head.topic = topic
   head.author = author
-  return { fields: head, bytes: own, hash: sha256(own), feed: id, author: peer }
+  return { fields: head, bytes: own, hash: isSigned ? sha256(own) : hashOfLogHead(own), feed: id, author: peer }
 }
 
 function feedOf({ author, topic, started, nonce }: Head): FeedId {
@@ -131,14 +136,20 @@ function knownFeed({ author, topic, started, nonce }: Head): Feed | undefined {
 function newFeed(head: Head): Feed {
   const { author, topic, started } = head
   const feed = { author: new Uint8Array(author), topic, started, id: feedOf(head), peer: peerIdOf(author) }
-  setBounded(feeds, buffer(head.nonce).toString('latin1'), feed, limits.identitiesMax)
+  setBounded(feeds, buffer(head.nonce).toString('latin1'), feed, limits.feedIdsMax)
   return feed
 }
 
 const verdicts = new WeakMap<SignedHead, boolean>()
 
-/** Whether the head's signature is valid. The result is cached for each head object. */
+/** Returns what the head must have as its `bodyHash`. */
+export function bodyHashOf({ head, body }: Batch): Uint8Array {
+  return isLogHead(head.bytes) ? checksumOf(body) : sha256(body)
+}
+
+/** Whether the head's signature is valid, or the checksum of a log's head. A signature is verified only once. */
 export function headSigned(signed: SignedHead): boolean {
+  if (isLogHead(signed.bytes)) return isLogHeadIntact(signed.bytes)
   return getOrAdd(verdicts, signed, () => {
     const { encoded, signature } = splitSigned(signed.bytes)
     return verifySignature(signed.fields.author, Buffer.concat([signatureDomain, encoded]), signature)
@@ -236,7 +247,6 @@ function lengthSize(length: number): number {
 function wrongWith(head: Head, topicChecked = false): string | undefined {
   if (head.author.length !== 32) return 'the author of a head is not a key of 32 bytes'
   if (head.nonce.length !== 8) return 'the nonce of a head has not 8 bytes'
-  if (head.prev.length !== 32 || head.bodyHash.length !== 32) return 'a hash in a head has not 32 bytes'
   if (!topicChecked && !isTopicName(head.topic)) return 'the topic of a head is not allowed'
   if (!isInteger(head.started, 0, limits.timeMsMax)) return 'the start of a feed is out of bounds'
   if (!isInteger(head.time, 0, limits.timeMsMax)) return 'the time of a head is out of bounds'
@@ -249,6 +259,15 @@ function wrongWith(head: Head, topicChecked = false): string | undefined {
   if (!isInteger(head.rawBytes, 1, limits.bodyBytesMax)) return 'the size of a decompressed body is out of bounds'
   if (head.compression === 'none' && head.rawBytes !== head.bodyBytes) return 'a plain body has two sizes'
   return undefined
+}
+
+function wrongWithSigned({ prev, bodyHash }: Head): string | undefined {
+  return prev.length === 32 && bodyHash.length === 32 ? undefined : 'a hash in a head has not 32 bytes'
+}
+
+/** Strangers forward the batches of topics, and an opening proves who leads a term. */
+function wrongWithUnsigned({ topic, seq }: Head): string | undefined {
+  return seq > 1 && isLogTopic(topic) ? undefined : 'a head lacks its signature'
 }
 
 function isInteger(value: number, least: number, most: number): boolean {

@@ -78,7 +78,7 @@ export class RecordBatch {
     this.#area = table + count * width
     this.#areaInMemory = body.byteOffset + this.#area
     if (this.#area > body.length) throw new WireError('a record batch ends inside its table')
-    this.#ends = readTable(body, { table, width, count })
+    this.#ends = readTable(this.#text, { table, width, count })
     if (this.#area + (this.#ends[count - 1] ?? 0) !== body.length)
       throw new WireError('a record batch has another size than its table')
   }
@@ -281,13 +281,12 @@ export class RecordBatch {
 }
 
 function readTable(
-  body: Uint8Array,
+  body: Buffer,
   { table, width, count }: { table: number; width: number; count: number },
 ): Uint32Array {
   const ends = new Uint32Array(count)
-  const view = new DataView(body.buffer, body.byteOffset + table, count * width)
   for (let i = 0, last = 0; i < count; i++) {
-    const end = width === 4 ? view.getUint32(i * 4, true) : view.getUint16(i * 2, true)
+    const end = width === 4 ? body.readUInt32LE(table + i * 4) : body.readUInt16LE(table + i * 2)
     if (end < last + 2) throw new WireError('a record batch has overlapping records')
     ends[i] = last = end
   }

@@ -32,6 +32,10 @@ export async function snapshotOf({ store, disk, origin }: SnapshotParts): Promis
     // for any segments that were just removed.
     await store.state.del('backup').catch(expecting(...diskErrors))
     const rows = store.state.iterator()
+    await store.checkpoint().catch(async (error) => {
+      await rows.close()
+      throw error
+    })
     async function* entries(): AsyncGenerator<ArchiveEntry> {
       yield* smallFiles(disk)
       let number = 0

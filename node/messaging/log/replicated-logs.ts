@@ -76,7 +76,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   readonly leaders: Leaders
   readonly registers: RegisterService
   /** The last known leader and term of each partition. */
-  readonly #leads = new Map<TopicName, string>()
+  readonly #leads = new Map<TopicName, { leader: ReplicaId | undefined; term: number | undefined }>()
   readonly waits: Waits
   readonly creation: Creation
   readonly naming: Naming
@@ -154,6 +154,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       roundTrips,
       isUnreachable: (peer) => friends.isUnreachable(peer),
       onMessage: (from, topic, message) => dispatch(this, from, topic, message),
+      onBatch: (from, head, body) => this.replicas.onBatch(from, head, body),
       onReachable: (replica) => this.#onReachable(replica),
       onMisbehaved,
     })
@@ -334,6 +335,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
       return
     }
     if (this.remotes !== undefined) this.creation.openIfFounder(entry)
+    this.replicas.onEntry(entry)
     this.recovery.onEntry(entry)
     // Wake the readers of every log with this name. Two logs may have been created with the same name, and this
     // registry entry may have decided the conflict. The readers of the losing log must then end with an error.
@@ -419,13 +421,13 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
    * link to the leader was re-established, in which case requests in flight may have been lost.
    */
   changed(topic: TopicName, isLinkNew = false): void {
+    const partition = this.partition(topic)
     const leader = this.leaders.leaderOf(topic)
-    const lead = `${leader} ${this.partition(topic)?.term}`
+    const known = this.#leads.get(topic)
     // Pending requests are resent only if the leader, the term or the link to the leader has changed. Most calls of
     // this method only signal a new commit.
-    const isNew = isLinkNew || lead !== this.#leads.get(topic)
-    this.#leads.set(topic, lead)
-    const partition = this.partition(topic)
+    const isNew = isLinkNew || known === undefined || known.leader !== leader || known.term !== partition?.term
+    if (isNew) this.#leads.set(topic, { leader, term: partition?.term })
     if (partition !== undefined) this.replicas.pacing.onNews(partition)
     this.hooks.onChange(topic)
     if (isNew) this.registers.requests.onLeader(topic)

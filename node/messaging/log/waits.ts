@@ -1,6 +1,6 @@
 /** Polls a condition until it is true. All polling stops when the peer closes. */
 
-import { sleep } from '../../base/async.ts'
+import { sleep, type Wakeup, waitAtMost } from '../../base/async.ts'
 import type { Clock } from '../../base/ports.ts'
 
 const lookMs = 10
@@ -17,16 +17,23 @@ export class Waits {
 
   /**
    * Resolves with true as soon as `isDone` returns true. Resolves with false after `timeoutMs`, or when the peer
-   * closes. The intervals begin at `firstMs`, and grow.
+   * closes. The intervals grow. `changes` ends an interval early.
    */
-  async until(isDone: () => boolean, timeoutMs: number, firstMs = lookMs): Promise<boolean> {
+  async until(isDone: () => boolean, timeoutMs: number, changes?: Wakeup): Promise<boolean> {
     // Measure the elapsed time by adding up the sleep intervals. If we read the clock instead, a pause of the process
     // or a jump of the clock could use up the whole timeout.
     for (let waitedMs = 0; !isDone(); ) {
       if (waitedMs >= timeoutMs || this.isClosed) return false
-      const ms = Math.min(lookMsMax, firstMs + waitedMs / 10)
-      await sleep(this.#clock, ms)
-      waitedMs += ms
+      const ms = Math.min(lookMsMax, lookMs + waitedMs / 10)
+      const isWoken = await (changes
+        ? waitAtMost(
+            this.#clock,
+            ms,
+            changes.next().then(() => true),
+          )
+        : sleep(this.#clock, ms))
+      // A stream of changes must not postpone the timeout for ever.
+      waitedMs += isWoken ? 1 : ms
     }
     return true
   }

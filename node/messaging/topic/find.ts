@@ -53,6 +53,6 @@ export async function awaitBatch(
     const batch = await log.read(feed, seq).catch(expecting(...diskErrors))
     if (batch !== undefined || clock.now() >= until) return batch
     const { promise: changed, resolve } = Promise.withResolvers<void>()
-    await waitAtMost(clock, until - clock.now(), changed).finally(log.onChange(resolve))
+    await waitAtMost(clock, until - clock.now(), changed).finally(log.onChange(() => resolve()))
   }
 }

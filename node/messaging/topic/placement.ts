@@ -155,7 +155,7 @@ export class ReplicaPlacement {
 
   async carry(topic: TopicName, because: CarryReason, mark = plainMark): Promise<TopicLog> {
     if (because === 'subscribed') await this.#options.registry.use(topic)
-    const held = await this.#open(topic)
+    const held = await this.#open(topic, 'carry')
     // Several requests to keep the topic may have arrived while it was being opened. Record the reason only once.
     if (because === 'keeper' && held.because.includes(because)) return held.log
     const isFirst = held.because.length === 0
@@ -314,7 +314,8 @@ export class ReplicaPlacement {
     await this.unsent.save()
   }
 
-  async #open(topic: TopicName): Promise<HeldTopic> {
+  /** Each mode makes the friends compare the topic, so a topic that will be carried is not offered first. */
+  async #open(topic: TopicName, mode: 'offer' | 'carry' = 'offer'): Promise<HeldTopic> {
     // Wait for a removal in progress, because the store must not open a directory that it is removing.
     await this.#removing.get(topic)
     const known = this.#held.get(topic)
@@ -327,7 +328,7 @@ export class ReplicaPlacement {
         this.#held.set(topic, held)
         this.#opening.delete(topic)
         this.retention.watch(log)
-        if (!this.#closed) this.#options.sync.offer(log)
+        if (!this.#closed && mode === 'offer') this.#options.sync.offer(log)
         return held
       })
     this.#opening.set(topic, opening)

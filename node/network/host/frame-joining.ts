@@ -4,31 +4,12 @@
  */
 import { Uint8ArrayList } from 'uint8arraylist'
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
+import { atEndOfTurn, stages, type TurnClock } from '../../base/turn.ts'
 
 export interface FrameSender {
   status: string
   /** Returns false if the connection's buffer is full. */
   send(frames: Uint8Array | Uint8ArrayList): boolean
-}
-
-type TurnClock = Pick<Clock, 'after' | 'tasks'>
-
-/** The clocks of one peer share their `tasks`. */
-const turnEnds = new WeakMap<Clock['tasks'], (() => void)[]>()
-
-/** Calls `flush`, which must not throw, when this turn ends. A flush that it adds in turn runs in the same turn. */
-export function atEndOfTurn(clock: TurnClock, flush: () => void): void {
-  if (turnEnds.get(clock.tasks)?.push(flush) !== undefined) return
-  const flushes = [flush]
-  turnEnds.set(clock.tasks, flushes)
-  clock.after(0, () => {
-    try {
-      for (const each of flushes) each()
-    } finally {
-      turnEnds.delete(clock.tasks)
-    }
-  })
 }
 
 export function joinFrames(muxer: FrameSender, clock: TurnClock): void {
@@ -50,7 +31,7 @@ export function joinFrames(muxer: FrameSender, clock: TurnClock): void {
     const isFirst = waiting.length === 0
     waiting.append(frames)
     if (muxer.status !== 'open' || waiting.length >= limits.joinedBytesMax) return flush()
-    if (isFirst) atEndOfTurn(clock, endTurn)
+    if (isFirst) atEndOfTurn(clock, stages.connection, endTurn)
     return true
   }
 }

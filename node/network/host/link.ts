@@ -2,16 +2,17 @@
  * A link is a long-lived stream of length-prefixed frames. There is one link for each connected peer and protocol. See
  * docs/internals/mesh.md, "Connections and encryption".
  */
+
 import type { Connection, Stream } from '@libp2p/interface'
-import * as lp from 'it-length-prefixed'
 import { pipe } from 'it-pipe'
-import { Uint8ArrayList } from 'uint8arraylist'
+import type { Uint8ArrayList } from 'uint8arraylist'
 import { within } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { atEndOfTurn, stages } from '../../base/turn.ts'
 import type { PeerId } from '../../base/types.ts'
 import { readWithBackpressure } from './backpressure.ts'
-import { atEndOfTurn } from './frame-joining.ts'
+import { FrameQueue } from './frame-queue.ts'
 import { type FrameBytes, OversizeFrame, splitFrames } from './frame-splitting.ts'
 import type { Host } from './host.ts'
 
@@ -178,7 +179,7 @@ export class StreamLink implements Link {
   readonly #handler: LinkHandler
   readonly #onEnd: (link: StreamLink) => void
   /** The frames of this turn of the event loop. */
-  #waiting = new Uint8ArrayList()
+  readonly #waiting = new FrameQueue()
   #ending: Timer | undefined
   #state: 'new' | 'open' | 'closing' | 'closed' = 'new'
 
@@ -230,26 +231,25 @@ export class StreamLink implements Link {
   }
 
   send(frame: FrameBytes): boolean {
-    return this.sendMany([frame])
+    if (this.#state !== 'open') return false
+    const isFirst = this.#waiting.length === 0
+    this.#waiting.add(frame)
+    if (this.#waiting.length >= limits.joinedBytesMax) this.#flush()
+    else if (isFirst) atEndOfTurn(this.#clock, stages.link, this.#flush)
+    return this.open && this.hasRoom
   }
 
   sendMany(frames: readonly FrameBytes[]): boolean {
-    if (this.#state !== 'open') return false
-    const isFirst = this.#waiting.length === 0
-    for (const frame of frames) this.#waiting.append(lp.encode.single(frame))
-    if (this.#waiting.length >= limits.joinedBytesMax) this.#flush()
-    else if (isFirst) atEndOfTurn(this.#clock, this.#flush)
+    for (const frame of frames) this.send(frame)
     return this.open && this.hasRoom
   }
 
   readonly #flush = (): void => {
-    const frames = this.#waiting
-    if (frames.length === 0) return
-    this.#waiting = new Uint8ArrayList()
+    if (this.#waiting.length === 0) return
+    const frames = this.#waiting.take()
     if (this.#state !== 'open') return
     try {
-      // Each layer below handles one buffer much faster than many small ones.
-      this.#stream.send(frames.length < limits.joinedBytesMax ? frames.subarray() : frames)
+      this.#stream.send(frames)
     } catch (error) {
       this.end(error instanceof Error ? error.message : String(error))
     }

@@ -10,7 +10,7 @@ import type { Timer } from '../../base/ports.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
 import type { FrameOf } from '../../base/wire/frame.ts'
-import { type Batch, openHead } from '../../base/wire/head.ts'
+import { type Batch, openHead, type SignedHead } from '../../base/wire/head.ts'
 import { type AnnouncedBatch, HeadGossip, type HeadGossipOptions } from './gossip.ts'
 import { judgeHead } from './judge.ts'
 import type { Settle } from './pending-heads.ts'
@@ -24,12 +24,8 @@ export interface BroadcastOptions
 
 const nobody: ReadonlySet<PeerId> = new Set()
 
-/** Controls which peers receive a batch directly, and when. */
+/** Controls which peers receive a batch directly. */
 export interface Recipients {
-  /** Peers that get the batch at once. For other peers it may wait up to `gatherMs` for more batches. */
-  readonly first?: ReadonlySet<PeerId> | undefined
-  /** Default: `limits.pushGatherMs`. */
-  readonly gatherMs?: number
   /** Peers that get the batch directly if they are linked, even while the full set of carriers is unknown. */
   readonly sure?: readonly PeerId[]
 }
@@ -51,9 +47,9 @@ export class Broadcast {
     const { sure = [] } = recipients
     const { friends } = this.#options
     const carriers = this.gossip.connectedCarriers(batch.head.fields.topic)
-    if (carriers !== undefined && friends.push(carriers, batch, isPatient, recipients)) return new Set(carriers)
+    if (carriers !== undefined && friends.push(carriers, batch, isPatient)) return new Set(carriers)
     const linked = sure.filter((peer) => friends.get(peer) !== undefined)
-    return linked.length > 0 && friends.push(linked, batch, isPatient, recipients) ? new Set(linked) : nobody
+    return linked.length > 0 && friends.push(linked, batch, isPatient) ? new Set(linked) : nobody
   }
 
   /** See `Sync.announce`. */
@@ -79,6 +75,12 @@ export class Broadcast {
       if (result === TopicValidatorResult.Accept) this.gossip.publish(topic, head)
     }
     this.#onAnnounced(topic, batch, peer, this.gossip.isChanging(topic) ? gossip : undefined)
+  }
+
+  /** See `Sync.onLeaderBatch`. */
+  onLeaderBatch(leader: PeerId, head: SignedHead, body: Uint8Array | undefined): void {
+    if (body !== undefined && this.#options.replicator.appendIfNext(leader, { head, body })) return
+    this.#onAnnounced(head.fields.topic, { head, body, isPatient: false }, leader)
   }
 
   close(): void {
@@ -131,12 +133,17 @@ export class Broadcast {
   }
 }
 
-/** Parses a `pushed` frame. Only a batch's author may push it. Throws `WireError`. */
+/** Throws `WireError`. */
 function openPushed(peer: PeerId, frame: FrameOf<'pushed'>): AnnouncedBatch {
-  const { isPatient } = frame
   const head = openHead(frame.head)
+  const body = frame.body.length === 0 ? undefined : frame.body.subarray()
+  checkPushed(peer, head, body)
+  return { head, body, isPatient: frame.isPatient }
+}
+
+/** Only a batch's author may push it. Throws `WireError`. */
+export function checkPushed(peer: PeerId, head: SignedHead, body: Uint8Array | undefined): void {
   if (head.author !== peer) throw new WireError('a batch of somebody else that was not asked for')
-  if (frame.body.length === 0) return { head, body: undefined, isPatient }
-  if (frame.body.length !== head.fields.bodyBytes) throw new WireError('a body that is not as long as its head says')
-  return { head, body: frame.body.subarray(), isPatient }
+  if (body !== undefined && body.length !== head.fields.bodyBytes)
+    throw new WireError('a body that is not as long as its head says')
 }

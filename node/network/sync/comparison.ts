@@ -9,6 +9,7 @@ import type { FeedId, TopicName } from '../../base/types.ts'
 import { sameBytes } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { encodeFrame, type FrameOf, type FrontierEntry, markBytes, type TopicPrint } from '../../base/wire/frame.ts'
+import { isLogTopic } from '../../base/wire/topic.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Link } from '../host/link.ts'
 import { bucketPrints, differingBuckets, entriesAhead, entriesOf, isEmptied, mixEmptied, mixIn } from './frontier.ts'
@@ -156,11 +157,16 @@ export class Comparison {
         if (asked?.question === frame.answer) asked.answered = asked.everAnswered = true
       } else if (mine === undefined || !held || isSame) continue
       // Always answer an explicit query with our frontier, because the friend may know nothing of the topic yet.
-      else if (frame.ask !== 0 || (!this.isLevel(topic) && this.#isLongAgo(this.#manyFeedsAt.get(topic))))
-        this.#sendFrontier(topic)
+      else if (frame.ask !== 0 || this.#isWorthComparing(topic, mine)) this.#sendFrontier(topic)
     }
     const topics = frame.prints.map(({ topic }) => topic)
     if (frame.ask !== 0) this.#sendPrints(topics, { answer: frame.ask })
+  }
+
+  /** The prints of a log differ for as long as its leader sends batches. A replica compares once it stands still. */
+  #isWorthComparing(topic: TopicName, mine: Uint8Array): boolean {
+    if (isLogTopic(topic) && !sameBytes(this.#sentPrints.get(topic) ?? mine, mine)) return false
+    return !this.isLevel(topic) && this.#isLongAgo(this.#manyFeedsAt.get(topic))
   }
 
   onBuckets({ topic, prints }: FrameOf<'buckets'>): void {

@@ -34,6 +34,7 @@ export class ConditionWaiters {
 
   /** Rechecks the conditions that may depend on `topic`. Without a topic, rechecks all conditions. */
   check(topic?: TopicName): void {
+    if (this.#checks.size === 0) return
     const due =
       topic === undefined ? [...this.#checks.values()] : [this.#checks.get(topic), this.#checks.get(undefined)]
     for (const checks of due) for (const check of [...(checks ?? [])]) check()

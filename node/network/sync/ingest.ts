@@ -7,8 +7,18 @@
 import { limits } from '../../base/limits.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { type Batch, headSigned, type SignedHead } from '../../base/wire/head.ts'
-import { checkRange, type ForkProof, forkOf, type RangeFault, type Tip } from '../../storage/feed/chain.ts'
-import type { TopicLog } from '../../storage/store/topic-log.ts'
+import { isLogHead } from '../../base/wire/log-head.ts'
+import { isLogTopic } from '../../base/wire/topic.ts'
+import {
+  checkRange,
+  type ForkProof,
+  forkOf,
+  linkFault,
+  type RangeFault,
+  type Tip,
+  tipOf,
+} from '../../storage/feed/chain.ts'
+import type { FeedRange, TopicLog } from '../../storage/store/topic-log.ts'
 
 export interface IngestEvents {
   onStored(log: TopicLog, feed: FeedId, arrivals: readonly Arrival[]): void
@@ -40,6 +50,8 @@ export interface Arrival {
   mayBegin: boolean
   /** Whether the author can do without an immediate confirmation. */
   isPatient: boolean
+  /** Whether the leader of a log has sent the batch on the log's own stream. */
+  isFromLeader?: boolean
 }
 
 export class Ingest {
@@ -72,6 +84,34 @@ export class Ingest {
     this.#work(log, key, feed).catch((error) => this.#events.onStorageError(log, error))
   }
 
+  /**
+   * Appends a log's batch without a queue, if it continues its feed. It comes from its author over an authenticated
+   * connection, so only its place in the chain is checked.
+   */
+  appendIfNext(log: TopicLog, arrival: Arrival): boolean {
+    const { batch } = arrival
+    const { feed, fields, bytes } = batch.head
+    if (this.#closed || !isLogHead(bytes) || this.#waitingBytes > limits.unaskedBytesMax) return false
+    if (this.#queues.size > 0 && this.#queues.has(`${log.topic}/${feed}`)) return false
+    const range = log.feeds.get(feed)
+    if (range === undefined || range.forked) return false
+    const pending = log.newestPending(feed)?.head
+    if (linkFault(pending ? tipOf(pending) : tipIn(range), fields) !== undefined) return false
+    this.#waitingBytes += batch.body.length
+    log.append([batch]).then(
+      () => {
+        this.#waitingBytes -= batch.body.length
+        this.#events.onStored(log, feed, [arrival])
+      },
+      (error) => {
+        this.#waitingBytes -= batch.body.length
+        this.#events.onStorageError(log, error)
+        this.#events.onRewind(log, feed, undefined)
+      },
+    )
+    return true
+  }
+
   get waitingBytes(): number {
     return this.#waitingBytes
   }
@@ -101,6 +141,8 @@ export class Ingest {
     try {
       const gathered = this.#events.gathered?.()
       if (gathered !== undefined) await gathered
+      // `appendIfNext` may still be writing batches of this feed.
+      if (isLogTopic(log.topic) && log.newestPending(feed) !== undefined) await log.idle()
       while (arrivals.length > 0 && !this.#closed) {
         const run = takeRun(arrivals)
         try {
@@ -127,7 +169,7 @@ export class Ingest {
   async #commit(log: TopicLog, key: string, feed: FeedId, run: Arrival[]): Promise<boolean> {
     const range = log.feeds.get(feed)
     if (range?.forked) return false
-    const tip: Tip | undefined = range && { seq: range.last, hash: range.hash, nextIndex: range.nextIndex }
+    const tip = range && tipIn(range)
     const fresh: Arrival[] = []
     for (const arrival of run) {
       if (tip !== undefined && arrival.batch.head.fields.seq <= tip.seq) await this.#compare(log, arrival)
@@ -244,6 +286,10 @@ export class Ingest {
  */
 function isAuthorsFault(head: SignedHead, source: PeerId): boolean {
   return head.author === source && !headSigned(head)
+}
+
+function tipIn({ last, hash, nextIndex }: FeedRange): Tip {
+  return { seq: last, hash, nextIndex }
 }
 
 function takeRun(queue: Arrival[]): Arrival[] {

@@ -12,10 +12,8 @@ import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Host } from '../host/host.ts'
 import { type FrameBytes, type Link, type Links, links } from '../host/link.ts'
 import { AuthorConfirmations } from './author-confirmations.ts'
-import type { Recipients } from './broadcast.ts'
 import { Comparison } from './comparison.ts'
 import type { Holdings } from './holdings.ts'
-import { PushQueue } from './push-queue.ts'
 import { SendWindow } from './send-window.ts'
 import { WantServer } from './serve.ts'
 
@@ -25,7 +23,6 @@ export interface Friend {
   readonly comparison: Comparison
   readonly confirmations: AuthorConfirmations
   readonly sendWindow: SendWindow
-  readonly pushes: PushQueue
   /** The total bytes received from the friend, over all protocols, when `sending` was last called. */
   received: number
 }
@@ -80,17 +77,14 @@ export class LinkedFriends {
    * Sends a batch to these peers, and includes the body for each peer that is keeping up. If any of the peers is not
    * linked, sends nothing and returns false.
    */
-  push(peers: readonly PeerId[], { head, body }: Batch, isPatient: boolean, recipients: Recipients = {}): boolean {
-    const { first, gatherMs = limits.pushGatherMs } = recipients
+  push(peers: readonly PeerId[], { head, body }: Batch, isPatient: boolean): boolean {
     const friends = peers.flatMap((peer) => this.#friends.get(peer) ?? [])
     if (friends.length < peers.length) return false
     const encode = (body: Uint8Array) => encodePiece({ type: 'pushed', isPatient, head: head.bytes, body })
     const whole = encode(body)
-    for (const { link, sendWindow, pushes } of friends) {
+    for (const { link, sendWindow } of friends) {
       const takesBody = sendWindow.takesBody(head.feed, head.fields.seq, body.length, link.hasRoom)
-      const frame = takesBody ? whole : encode(noBody)
-      if (first === undefined || first.has(link.peer)) pushes.send(head.fields.topic, frame)
-      else pushes.sendWithin(gatherMs, head.fields.topic, frame)
+      link.send(takesBody ? whole : encode(noBody))
     }
     return true
   }
@@ -121,7 +115,6 @@ export class LinkedFriends {
       comparison,
       confirmations,
       sendWindow: new SendWindow(),
-      pushes: new PushQueue(link, clock),
       received: host.receivedFrom(link.peer),
     })
     comparison.ask(holdings.topics())
@@ -132,7 +125,6 @@ export class LinkedFriends {
   #onClose(link: Link): void {
     const friend = this.#friends.get(link.peer)
     if (friend?.link !== link) return
-    friend.pushes.close()
     this.#friends.delete(link.peer)
     this.#options.onClose(link.peer)
   }

@@ -41,6 +41,7 @@ export class PendingHeads {
   }
 
   onStored(topic: TopicName, feed: FeedId, last: number): void {
+    if (this.#count === 0) return
     const key = `${topic}/${feed}`
     const pending = this.#byFeed.get(key)
     if (pending !== undefined)

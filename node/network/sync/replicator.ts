@@ -127,6 +127,13 @@ export class Replicator {
     else this.#ingest.offer(held.log, { batch, source: peer, mayBegin: false, isPatient })
   }
 
+  /** Returns false, and does nothing, unless the batch simply continues its feed. */
+  appendIfNext(leader: PeerId, batch: Batch): boolean {
+    const held = this.#options.holdings.get(batch.head.fields.topic)
+    const arrival = { batch, source: leader, mayBegin: false, isPatient: false, isFromLeader: true }
+    return held?.mode === 'carry' && this.#ingest.appendIfNext(held.log, arrival)
+  }
+
   onEntry(link: Link, log: TopicLog, entry: FrontierEntry): void {
     this.#offer(link.peer, log.topic, entry)
     this.#forks.onEntry(link, log, entry)

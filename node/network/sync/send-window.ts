@@ -3,8 +3,10 @@
  * heads, and fetches the bodies, until it has stored all batches. Each body therefore crosses the link once. Does no
  * I/O.
  */
+
 import { limits } from '../../base/limits.ts'
 import type { FeedId } from '../../base/types.ts'
+import { setBounded } from '../../base/wire/maps.ts'
 
 /** The batches of one feed that the friend has not yet confirmed. */
 interface Unconfirmed {
@@ -23,7 +25,8 @@ export class SendWindow {
    */
   takesBody(feed: FeedId, seq: number, bytes: number, hasRoom: boolean): boolean {
     const unconfirmed = this.#unconfirmed.get(feed) ?? { last: 0, bodies: [], bytes: 0, isBehind: false }
-    this.#unconfirmed.set(feed, unconfirmed)
+    // A feed that ends without its last confirmation, such as a term of a log, would otherwise stay for ever.
+    setBounded(this.#unconfirmed, feed, unconfirmed, limits.offersAtFriend)
     unconfirmed.last = seq
     const isSmall = bytes <= limits.pushedBodyBytesMax && unconfirmed.bytes + bytes <= limits.pushedBytesMax
     unconfirmed.isBehind ||= !isSmall || !hasRoom

@@ -11,7 +11,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, Meter, Random, Timer, Tracer } from '../../base/ports.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import type { Frame, FrameOf, FrontierEntry } from '../../base/wire/frame.ts'
-import type { Batch } from '../../base/wire/head.ts'
+import type { Batch, SignedHead } from '../../base/wire/head.ts'
 import type { ForkProof } from '../../storage/feed/chain.ts'
 import type { HybridClock } from '../../storage/feed/hlc.ts'
 import { everyPaced, paced } from '../../storage/feed/paced.ts'
@@ -174,6 +174,11 @@ export class Sync {
    */
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void {
     this.#broadcast.announce(batch, sent)
+  }
+
+  /** Stores a batch that the leader of a log has sent on the log's own stream, and that `checkPushed` has passed. */
+  onLeaderBatch(leader: PeerId, head: SignedHead, body: Uint8Array | undefined): void {
+    this.#broadcast.onLeaderBatch(leader, head, body)
   }
 
   friends(): PeerId[] {
@@ -357,14 +362,16 @@ export class Sync {
     const { seq, time, tick } = last.fields
     hybrid.observe({ time, tick })
     const isPatient = arrivals.every((arrival) => arrival.isPatient)
-    this.#friends.get(last.author)?.confirmations.confirm(last, isPatient, isBusy())
+    // A log's replica tells the leader what it holds.
+    if (arrivals.at(-1)?.isFromLeader !== true)
+      this.#friends.get(last.author)?.confirmations.confirm(last, isPatient, isBusy())
     this.#options.events.onReplicated(topic, last.author)
     this.#pendingHeads.onStored(topic, feed, seq)
     let bytes = 0
     const now = clock.now()
-    for (const { batch, source } of arrivals) {
+    for (const { batch, source, isFromLeader } of arrivals) {
       bytes += batch.body.length + batch.head.bytes.length
-      this.origins.note(batch, source, now)
+      if (!isFromLeader) this.origins.note(batch, source, now)
       meter?.arrived(now - batch.head.fields.time)
       tracer?.arrived(batch, source, now)
     }

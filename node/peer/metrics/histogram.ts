@@ -17,8 +17,8 @@ export class Histogram {
 
   observe(ms: number): void {
     const seconds = ms / 1000
-    const at = bounds.findIndex((bound) => seconds <= bound)
-    const bucket = at < 0 ? bounds.length : at
+    let bucket = 0
+    while (bucket < bounds.length && seconds > (bounds[bucket] as number)) bucket++
     this.#counts[bucket] = (this.#counts[bucket] ?? 0) + 1
     this.#sum += seconds
   }

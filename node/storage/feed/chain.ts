@@ -3,8 +3,9 @@
  * See docs/internals/store.md, "Heads and batches".
  */
 import type { FeedId } from '../../base/types.ts'
-import { sameBytes, sha256 } from '../../base/wire/bytes.ts'
-import { type Batch, type Head, headSigned, type SignedHead } from '../../base/wire/head.ts'
+import { sameBytes } from '../../base/wire/bytes.ts'
+import { type Batch, bodyHashOf, type Head, headSigned, type SignedHead } from '../../base/wire/head.ts'
+import { isLogHead } from '../../base/wire/log-head.ts'
 
 export interface Tip {
   readonly seq: number
@@ -47,11 +48,16 @@ export function checkRange(tip: Tip | undefined, batches: readonly Batch[]): Ran
     if (reason !== undefined) return { ok: false, reason, at }
     before = tipOf(head)
   }
-  const last = batches.length - 1
-  if (!headSigned((batches[last] as Batch).head)) return { ok: false, reason: 'signature', at: last }
+  const unsigned = batches.findIndex(({ head }, at) => !isCovered(head, batches[at + 1]?.head) && !headSigned(head))
+  if (unsigned >= 0) return { ok: false, reason: 'signature', at: unsigned }
   // The bodies come last, because hashing them costs the most.
   const at = batches.findIndex((batch) => !bodyMatches(batch))
   return at < 0 ? { ok: true } : { ok: false, reason: 'body', at }
+}
+
+/** A signature covers the signed heads before it. The checksum of a log's head covers no other head. */
+function isCovered(head: SignedHead, next: SignedHead | undefined): boolean {
+  return next !== undefined && !isLogHead(head.bytes) && !isLogHead(next.bytes)
 }
 
 export function tipOf({ fields: head, hash }: SignedHead): Tip {
@@ -62,7 +68,7 @@ export function tipOf({ fields: head, hash }: SignedHead): Tip {
 export function forkOf(a: SignedHead, b: SignedHead): ForkProof | undefined {
   const [before, after] = a.fields.seq <= b.fields.seq ? [a, b] : [b, a]
   if (a.feed !== b.feed || isOneChain(before, after)) return undefined
-  if (!headSigned(a) || !headSigned(b)) return undefined
+  if ([a, b].some((head) => isLogHead(head.bytes) || !headSigned(head))) return undefined
   const order = Buffer.compare(a.hash, b.hash)
   return { feed: a.feed, seq: before.fields.seq, a: order < 0 ? a : b, b: order < 0 ? b : a }
 }
@@ -80,13 +86,14 @@ function startOf(head: Head): Tip {
   return head.seq === 1 ? beginning : { seq: head.seq - 1, hash: head.prev, nextIndex: head.firstIndex }
 }
 
-function linkFault(before: Tip, head: Head): RangeFault | undefined {
+export function linkFault(before: Tip, head: Head): RangeFault | undefined {
   if (head.seq !== before.seq + 1) return 'order'
   if (!sameBytes(head.prev, before.hash)) return 'chain'
   if (head.firstIndex !== before.nextIndex) return 'index'
   return undefined
 }
 
-export function bodyMatches({ head, body }: Batch): boolean {
-  return body.length === head.fields.bodyBytes && sameBytes(sha256(body), head.fields.bodyHash)
+export function bodyMatches(batch: Batch): boolean {
+  const { bodyBytes, bodyHash } = batch.head.fields
+  return batch.body.length === bodyBytes && sameBytes(bodyHashOf(batch), bodyHash)
 }

@@ -4,8 +4,9 @@
  *
  * Letting batches that no caller awaits linger for a later sync lowers the p99 latency by a sixth.
  */
+import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
+import { atEndOfTurn, stages, type TurnClock } from '../../base/turn.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import { frameBytes } from './frame.ts'
 import type { AppendOptions } from './topic-log.ts'
@@ -26,13 +27,17 @@ export interface GroupWriter {
 
 export class GroupCommit {
   readonly #writer: GroupWriter
-  readonly #clock: Pick<Clock, 'after'>
+  readonly #clock: TurnClock
   #waiting: Entry[] = []
-  #loop: Promise<void> | undefined
+  readonly #awaitsTurn: boolean
+  readonly #idle = new Wakeup()
+  isBusy = false
   #isPatient = false
   #endLinger: (() => void) | undefined
 
-  constructor(writer: GroupWriter, clock: Pick<Clock, 'after'>) {
+  /** With `awaitsTurn`, a write begins at the end of the turn instead of after the current synchronous code. */
+  constructor(writer: GroupWriter, clock: TurnClock, awaitsTurn = false) {
+    this.#awaitsTurn = awaitsTurn
     this.#writer = writer
     this.#clock = clock
   }
@@ -43,7 +48,10 @@ export class GroupCommit {
     if (!isPatient) this.flush()
     return new Promise((done, failed) => {
       this.#waiting.push({ batches, bytes, isSynced, done, failed })
-      this.#loop ??= this.#run()
+      if (this.isBusy) return
+      this.isBusy = true
+      if (this.#awaitsTurn) atEndOfTurn(this.#clock, stages.segment, this.#begin)
+      else queueMicrotask(this.#begin)
     })
   }
 
@@ -52,23 +60,22 @@ export class GroupCommit {
     this.#endLinger?.()
   }
 
-  get isBusy(): boolean {
-    return this.#loop !== undefined
-  }
-
   async idle(): Promise<void> {
-    while (this.#loop !== undefined) {
+    while (this.isBusy) {
       this.flush()
-      await this.#loop
+      await this.#idle.next()
     }
   }
 
+  readonly #begin = (): void => {
+    this.#run().catch((error) => this.#clock.tasks.report('write a log', error))
+  }
+
   async #run(): Promise<void> {
-    await null
     while (this.#waiting.length > 0) {
       if (this.#isPatient) await this.#linger()
       const group = this.#take()
-      const batches = group.flatMap((entry) => entry.batches)
+      const batches = group.length === 1 ? (group[0] as Entry).batches : group.flatMap((entry) => entry.batches)
       const isSynced = group.some((entry) => entry.isSynced)
       try {
         await this.#writer.write(batches, isSynced)
@@ -82,7 +89,8 @@ export class GroupCommit {
       for (const entry of group) entry.done()
     }
     // Cleared synchronously after the queue is found empty, so that the next `add` starts a new loop.
-    this.#loop = undefined
+    this.isBusy = false
+    this.#idle.wake()
   }
 
   #linger(): Promise<void> {

@@ -2,6 +2,7 @@
  * Implements `Disk` on the real file system. Operations reject with Node's error codes.
  * See docs/internals/store.md, "Writing and syncing".
  */
+
 import { constants, writevSync } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
@@ -9,6 +10,7 @@ import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer, WriteOptions } from '../../base/ports.ts'
 import { expecting, isSystemError } from '../../base/tasks.ts'
+import { bytesOf } from '../../base/wire/bytes.ts'
 import { SystemRoom } from './reserve.ts'
 
 /** O_DSYNC is used only on Linux. On macOS it may leave data in the drive's cache, and Windows has no such flag. */
@@ -119,12 +121,17 @@ class Writer {
     this.#policy = policy
   }
 
-  async write(handle: FileHandle, pieces: readonly Uint8Array[], position: number): Promise<number> {
+  async write(
+    handle: FileHandle,
+    pieces: readonly Uint8Array[],
+    position: number,
+    isEndOfTurn = false,
+  ): Promise<number> {
     const policy = this.#policy
     if (policy === undefined) return (await handle.writev(pieces, position)).bytesWritten
     const isInline = this.#isQuick && bytesOf(pieces) <= inlineBytesMax
     this.#isQuick = false
-    if (isInline) await sleep(policy.clock, 0)
+    if (isInline && !isEndOfTurn) await sleep(policy.clock, 0)
     const began = policy.clock.now()
     const bytesWritten = isInline
       ? writevSync(handle.fd, pieces, position)
@@ -137,10 +144,6 @@ class Writer {
   async turn(): Promise<void> {
     await this.#policy?.turn()
   }
-}
-
-function bytesOf(pieces: readonly Uint8Array[]): number {
-  return pieces.reduce((sum, piece) => sum + piece.length, 0)
 }
 
 /**
@@ -220,6 +223,8 @@ class SystemFile implements DiskFile {
   readonly #unsynced: UnsyncedWriter
   readonly #preallocation: Preallocation | undefined
   readonly #room: SystemRoom | undefined
+  /** After a journaled write has failed, a replay can put the bytes beyond the end that this handle knows. */
+  #isBehindJournal = false
 
   constructor({ handle, writer, path, size, room }: SystemFileParts) {
     this.#room = room
@@ -246,6 +251,7 @@ class SystemFile implements DiskFile {
 
   async write(pieces: readonly Uint8Array[], position: number, options: WriteOptions = {}): Promise<void> {
     const { isSynced = true, isJournaled = false } = options
+    this.#isBehindJournal ||= isJournaled
     if (isJournaled) await this.#unsynced.open()
     const end = position + bytesOf(pieces)
     const growing = this.#preallocation
@@ -255,24 +261,26 @@ class SystemFile implements DiskFile {
     let at = position
     try {
       while (at < end) {
-        const bytesWritten = await this.put(rest, at, isSynced)
+        const bytesWritten = await this.put(rest, at, options)
         at += bytesWritten
         rest = skipBytes(rest, bytesWritten)
       }
     } finally {
       if (growing !== undefined) growing.allocatedEnd = Math.max(growing.allocatedEnd, at)
     }
-    if (!isJournaled) await this.finishWrite(isSynced)
+    if (isJournaled) this.#isBehindJournal = false
+    else await this.finishWrite(isSynced)
     // An empty write only syncs. It can run beside an append, whose data the zeros would overwrite.
     if (growing === undefined || end === position) return
     growing.end = Math.max(growing.end, end)
     if (!isJournaled) growing.allocating ??= this.#preallocate(growing, end - position)
   }
 
-  protected async put(pieces: readonly Uint8Array[], position: number, isSynced: boolean): Promise<number> {
+  protected async put(pieces: readonly Uint8Array[], position: number, options: WriteOptions): Promise<number> {
+    const { isSynced = true, isEndOfTurn } = options
     const isLate = !isSynced || this.#unsynced.isBehind
     const bytesWritten = isLate ? await this.#unsynced.write(pieces, position) : undefined
-    return bytesWritten ?? this.#writer.write(this.handle, pieces, position)
+    return bytesWritten ?? this.#writer.write(this.handle, pieces, position, isEndOfTurn)
   }
 
   protected async finishWrite(isSynced: boolean): Promise<void> {
@@ -313,7 +321,7 @@ class SystemFile implements DiskFile {
     try {
       await this.#unsynced.close()
       const { end, allocatedEnd } = this.#preallocation ?? { end: 0, allocatedEnd: 0 }
-      if (allocatedEnd > end) await this.handle.truncate(end)
+      if (allocatedEnd > end && !this.#isBehindJournal) await this.handle.truncate(end)
     } finally {
       await this.handle.close()
     }
@@ -337,7 +345,7 @@ class DelayedSyncFile extends SystemFile {
     if (this.#failed !== undefined) throw this.#failed
     try {
       if (bytesOf(pieces) <= inlineBytesMax) return writevSync(this.handle.fd, pieces, position)
-      return await super.put(pieces, position, true)
+      return await super.put(pieces, position, {})
     } finally {
       // The timer is set after the write, so that the sync covers the whole write.
       this.#syncing ??= this.#policy.clock.after(this.#policy.everyMs, () => this.#syncLate())

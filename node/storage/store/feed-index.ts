@@ -101,7 +101,7 @@ export class FeedIndex implements FeedRange {
       this.missingCount += seq - this.last
       while (this.#rows.length <= seq - this.#start) this.#rows.push(0)
       this.last = seq
-      this.hash = head.hash.slice()
+      this.hash = head.hash
       this.nextIndex = head.fields.firstIndex + head.fields.count
     }
     this.#rows.set(seq - this.#start, row + 1)

@@ -2,8 +2,14 @@
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer } from '../../base/ports.ts'
 
+interface SegmentFile extends DiskFile {
+  /** Missing if the disk has no journal. See `JournaledFile`. */
+  appendToJournal?(pieces: readonly Uint8Array[], position: number): Promise<boolean> | undefined
+}
+
 interface OpenFile {
   file: Promise<DiskFile>
+  opened?: SegmentFile
   users: number
   /** Whether the file was used since the last look for idle files. */
   wasUsed: boolean
@@ -37,15 +43,33 @@ export class OpenFiles {
     entry.wasUsed = true
     this.#closeIdleLater()
     try {
-      return await act(await entry.file)
+      entry.opened ??= await entry.file
+      return await act(entry.opened)
     } catch (error) {
       this.#retire(path, entry)
       throw error
     } finally {
-      entry.users--
-      if (entry.isClosing && entry.users === 0) this.#close(path, entry)
-      this.#shrink()
+      this.#release(path, entry)
     }
+  }
+
+  /** Like `use`, but returns undefined unless the file is open, and `act` has begun its work. That must not reject. */
+  ifOpen<T>(path: string, act: (file: SegmentFile) => Promise<T> | undefined): Promise<T> | undefined {
+    const entry = this.#open.get(path)
+    const working = entry?.opened && act(entry.opened)
+    if (entry === undefined || working === undefined) return undefined
+    if (2 * this.#open.size > this.#max && this.#open.delete(path)) this.#open.set(path, entry)
+    entry.users++
+    entry.wasUsed = true
+    const release = (): void => this.#release(path, entry)
+    void working.finally(release)
+    return working
+  }
+
+  #release(path: string, entry: OpenFile): void {
+    entry.users--
+    if (entry.isClosing && entry.users === 0) this.#close(path, entry)
+    this.#shrink()
   }
 
   async close(prefix = ''): Promise<void> {

@@ -6,9 +6,11 @@
  * A batch frame holds one batch, and its CRC covers all bytes after the CRC field. A skip frame covers a range of lost
  * batches, and its CRC covers only the frame header. See docs/internals/store.md, "Files on disk".
  */
+
 import assert from 'node:assert/strict'
 import { crc32 } from 'node:zlib'
 import { limits } from '../../base/limits.ts'
+import { buffer, viewOf } from '../../base/wire/bytes.ts'
 import { type Batch, openHead, type SignedHead } from '../../base/wire/head.ts'
 
 const formatVersion = 1
@@ -55,12 +57,13 @@ export function frameOf(
   { into = new Uint8Array(frameHeaderBytes), checksum = true } = {},
 ): [Uint8Array, Uint8Array, Uint8Array] {
   const head = batch.head.bytes
-  const view = viewOf(into)
-  view.setUint32(0, batchMagic, true)
-  view.setUint32(8, head.length, true)
-  view.setUint32(12, batch.body.length, true)
-  writeOffset(view, firstOffset)
-  if (checksum) view.setUint32(4, crc32(batch.body, crc32(head, crc32(into.subarray(8, frameHeaderBytes)))), true)
+  const header = buffer(into)
+  header.writeUInt32LE(batchMagic, 0)
+  header.writeUInt32LE(0, 4)
+  header.writeUInt32LE(head.length, 8)
+  header.writeUInt32LE(batch.body.length, 12)
+  writeOffset(header, firstOffset)
+  if (checksum) header.writeUInt32LE(crc32(batch.body, crc32(head, crc32(viewOf(header, 8, frameHeaderBytes)))), 4)
   return [into, head, batch.body]
 }
 
@@ -68,11 +71,11 @@ export function frameOf(
 export function skipFrame(length: number, firstOffset: number, records: number): Uint8Array {
   if (length < frameHeaderBytes) return new Uint8Array(length).fill(padByte)
   const bytes = new Uint8Array(frameHeaderBytes)
-  const view = viewOf(bytes)
+  const view = dataViewOf(bytes)
   view.setUint32(0, skipMagic, true)
   view.setUint32(8, records, true)
   view.setUint32(12, length - frameHeaderBytes, true)
-  writeOffset(view, firstOffset)
+  writeOffset(buffer(bytes), firstOffset)
   view.setUint32(4, crc32(bytes.subarray(8)), true)
   return bytes
 }
@@ -99,7 +102,7 @@ export function paddingOf(bytes: Uint8Array): number {
 /** Parses a frame header. A skip frame is fully verified here. For a batch frame, also call `isIntact`. */
 export function readFrameHeader(bytes: Uint8Array): FrameHeader | undefined {
   if (bytes.length < frameHeaderBytes) return undefined
-  const view = viewOf(bytes)
+  const view = dataViewOf(bytes)
   const magic = view.getUint32(0, true)
   if (magic !== batchMagic && magic !== skipMagic) return undefined
   const crc = view.getUint32(4, true)
@@ -139,12 +142,12 @@ export function parseHead(bytes: Uint8Array): SignedHead | undefined {
   }
 }
 
-function writeOffset(view: DataView, offset: number): void {
+function writeOffset(header: Buffer, offset: number): void {
   assert(Number.isSafeInteger(offset) && offset >= 0)
-  view.setUint32(16, offset >>> 0, true)
-  view.setUint32(20, Math.floor(offset / 2 ** 32), true)
+  header.writeUInt32LE(offset >>> 0, 16)
+  header.writeUInt32LE(Math.floor(offset / 2 ** 32), 20)
 }
 
-function viewOf(bytes: Uint8Array): DataView {
+function dataViewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

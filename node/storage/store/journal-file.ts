@@ -6,9 +6,11 @@
  * Numbers are little endian, and the CRC covers all bytes after it. `writeStart` is where the journal's write with this
  * entry begins. The tag is the file's name. Clients cannot know it, so a message never passes for an entry.
  */
+
 import { crc32 } from 'node:zlib'
 import type { Disk } from '../../base/ports.ts'
-import { buffer, sha256 } from '../../base/wire/bytes.ts'
+import { buffer, bytesOf, sha256, viewOf } from '../../base/wire/bytes.ts'
+import { memoized } from '../../base/wire/maps.ts'
 import { removeDurably } from './files.ts'
 import { hasEmptySector } from './frame.ts'
 import { isDiskFull } from './log-tail.ts'
@@ -24,40 +26,51 @@ export interface JournalEntry {
   data: Uint8Array
 }
 
-/** Names a new file after its first entry, which contains a signature. */
-export function journalNameOf({ data }: JournalEntry): string {
-  return buffer(sha256(data)).toString('hex', 0, tagBytes)
+/** An entry whose data is still in pieces. */
+export interface NewEntry extends Omit<JournalEntry, 'data'> {
+  pieces: readonly Uint8Array[]
+}
+
+/** Names a new file after its first entry, which contains the random nonce of a feed. */
+export function journalNameOf({ pieces }: NewEntry): string {
+  return buffer(sha256(Buffer.concat(pieces))).toString('hex', 0, tagBytes)
 }
 
 export async function journalsOf(disk: Disk): Promise<string[]> {
   return (await disk.list(journalFolder)).filter((name) => /^[\da-f]{16}$/.test(name))
 }
 
-export function encodeEntries(name: string, writeStart: number, entries: readonly JournalEntry[]): Uint8Array {
-  const lengthOf = ({ path, data }: JournalEntry) => headerBytes + Buffer.byteLength(path) + data.length
-  const bytes = Buffer.allocUnsafe(entries.reduce((sum, entry) => sum + lengthOf(entry), 0))
-  const tag = Buffer.from(name, 'hex')
+/** Paths are ASCII. */
+export function encodeEntries(name: string, writeStart: number, entries: readonly NewEntry[]): Uint8Array {
+  let length = 0
+  for (const { path, pieces } of entries) length += headerBytes + path.length + bytesOf(pieces)
+  const bytes = Buffer.allocUnsafe(length)
+  const tag = tagOf(name)
   let at = 0
-  for (const { path, position, data } of entries) {
-    const pathBytes = bytes.write(path, at + headerBytes)
-    const end = at + headerBytes + pathBytes + data.length
+  for (const { path, position, pieces } of entries) {
+    let end = at + headerBytes + bytes.write(path, at + headerBytes, 'latin1')
+    for (const piece of pieces) {
+      bytes.set(piece, end)
+      end += piece.length
+    }
     bytes.set(tag, at)
     bytes.writeUInt32LE(writeStart, at + 12)
     bytes.writeUInt32LE(position, at + 16)
     // With one length, a flipped bit could make the last entry look unfinished.
     bytes.writeUInt32LE(end - at, at + 20)
     bytes.writeUInt32LE(end - at, at + 24)
-    bytes.writeUInt16LE(pathBytes, at + 28)
-    bytes.set(data, end - data.length)
-    bytes.writeUInt32LE(crc32(bytes.subarray(at + checkedAt, end)), at + tagBytes)
+    bytes.writeUInt16LE(path.length, at + 28)
+    bytes.writeUInt32LE(crc32(viewOf(bytes, at + checkedAt, end)), at + tagBytes)
     at = end
   }
   return bytes
 }
 
+const tagOf = memoized((name: string): Uint8Array => new Uint8Array(Buffer.from(name, 'hex')))
+
 /** Returns the intact entries, and whether an invalid range cannot be an unfinished write. */
 export function decodeEntries(name: string, bytes: Buffer): { entries: JournalEntry[]; isDamaged: boolean } {
-  const tag = Buffer.from(name, 'hex')
+  const tag = tagOf(name)
   const endOf = (at: number) =>
     at + Math.max(headerBytes, Math.min(bytes.readUInt32LE(at + 20), bytes.readUInt32LE(at + 24)))
   const isWhole = (at: number) => at + headerBytes <= bytes.length && endOf(at) <= bytes.length

@@ -1,22 +1,22 @@
 /**
- * The write-ahead journal, which gives the appends of many logs one sync. A checkpoint syncs their segments, and then
- * removes the journal's file. See docs/internals/store.md, "The journal".
- *
- * With 100 logs, a prototype made 20,400 writes of 3 KB per second, against 6,800 with a sync for each file. With 5 ms
- * added to each sync, it made 9,100, against 710 on four threads and 5,100 on 32. With three logs, it gained nothing.
+ * The write-ahead journal, which gives all small appends of a turn one write and one sync. The segments get the bytes
+ * later. A checkpoint syncs them, and then removes the journal's file. See docs/internals/store.md, "The journal".
  */
-import { Serial, sleep } from '../../base/async.ts'
+
+import { Serial, Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, Disk, DiskFile, Timer } from '../../base/ports.ts'
+import type { Clock, Disk, DiskFile, Timer, WriteOptions } from '../../base/ports.ts'
 import { diskErrors, expecting, isSystemError } from '../../base/tasks.ts'
+import { atEndOfTurn, stages } from '../../base/turn.ts'
+import { bytesOf } from '../../base/wire/bytes.ts'
 import {
   damageMarkPath,
   encodeEntries,
   hasDamageMark,
-  type JournalEntry,
   journalFolder,
   journalNameOf,
   journalsOf,
+  type NewEntry,
   removeJournal,
   replayJournal,
 } from './journal-file.ts'
@@ -25,10 +25,20 @@ import { storageError } from './log-tail.ts'
 export interface UnsyncedSegment {
   /** Syncs the file. Resolves with false if this sync or any earlier operation has failed. */
   flush(): Promise<boolean>
+  /** Called when the journal has synced bytes that the file does not have yet. */
+  onJournaled(pieces: readonly Uint8Array[], position: number): void
 }
 
-interface Append extends JournalEntry {
+interface Append extends NewEntry {
   segment: UnsyncedSegment
+  /** Whether the segment has the bytes already, although not synced. */
+  isWritten: boolean
+}
+
+/** The appends that share a write. */
+interface Group {
+  appends: Append[]
+  written: PromiseWithResolvers<boolean>
 }
 
 interface JournalFile {
@@ -39,7 +49,8 @@ interface JournalFile {
   /** The end of the last entry, by the path of its segment. */
   ends: Map<string, number>
   segments: Set<UnsyncedSegment>
-  removed: Set<string>
+  /** The files that were removed, or were closed without their entries. */
+  outdated: Set<string>
 }
 
 export interface JournalParts {
@@ -51,12 +62,15 @@ export interface JournalParts {
 
 /** A checkpoint must leave threads to the writes that publishers wait for. */
 const flushesAtOnce = 3
+const atOnce: WriteOptions = { isEndOfTurn: true }
 
 export class Journal {
   readonly #parts: JournalParts
-  readonly #writes = new Serial()
+  readonly #idle = new Wakeup()
   readonly #checkpoints = new Serial()
-  #next: { appends: Append[]; written: Promise<boolean> } | undefined
+  #next: Group | undefined
+  /** The file that is being written. */
+  #writing: JournalFile | undefined
   #current: JournalFile | undefined
   /** The file whose checkpoint is running or has failed. */
   #previous: JournalFile | undefined
@@ -97,36 +111,46 @@ export class Journal {
   /** Resolves with true when the entry is synced, or with false if the caller must sync the segment instead. */
   add(append: Append): Promise<boolean> {
     if (this.#next === undefined) {
-      const appends: Append[] = []
-      this.#next = { appends, written: this.#writes.run(() => this.#write(appends)) }
+      this.#next = { appends: [], written: Promise.withResolvers() }
+      if (this.#writing === undefined) atEndOfTurn(this.#parts.clock, stages.journal, this.#writeNext)
     }
     this.#next.appends.push(append)
-    return this.#next.written
+    return this.#next.written.promise
   }
 
   /** Call it before changing a file from `position` on, because a replay would undo the change. */
   beforeChange(path: string, position: number): Promise<void> | undefined {
     const end = Math.max(this.#current?.ends.get(path) ?? 0, this.#previous?.ends.get(path) ?? 0)
-    return position < end ? this.#checkpoint() : undefined
+    return position < end ? this.checkpoint() : undefined
   }
 
   /** Call it before opening a file, because a replay would write a removed file's entries into its successor. */
   beforeOpen(path: string): Promise<void> | undefined {
-    return this.#files.some(({ removed }) => removed.has(path)) ? this.#checkpoint() : undefined
+    return this.#files.some(({ outdated }) => outdated.has(path)) ? this.checkpoint() : undefined
+  }
+
+  /** Call it when a file is closed without all of its entries. A checkpoint writes them before the file opens again. */
+  onIncomplete(path: string): void {
+    for (const { ends, outdated } of this.#files) if (ends.has(path)) outdated.add(path)
   }
 
   /** Removes a file or directory. That needs no checkpoint, because a replay skips missing files. */
   remove(path: string): Promise<void> {
     const [{ disk }, inside] = [this.#parts, `${path}/`]
     let isJournaled = false
-    for (const { ends, removed } of this.#files)
+    for (const { ends, outdated } of this.#files)
       for (const each of ends.keys()) {
         if (each !== path && !each.startsWith(inside)) continue
-        removed.add(each)
+        outdated.add(each)
         isJournaled = true
       }
     // A running replay could create the file again.
     return isJournaled ? this.#checkpoints.run(() => disk.remove(path)) : disk.remove(path)
+  }
+
+  /** Call it when the disk becomes low. The bytes that wait in memory must get their room before it is gone. */
+  onLowDisk(): void {
+    if (this.#current !== undefined) this.#checkpointAfter(0)
   }
 
   /** After a failure, the files remain for the next start. */
@@ -134,7 +158,7 @@ export class Journal {
     this.#unmarking?.cancel()
     if (!this.#wasUsed) return
     try {
-      await this.#checkpoint()
+      await this.checkpoint()
     } catch (error) {
       this.#report(error)
       await this.#current?.file?.close().catch(expecting(isSystemError))
@@ -147,29 +171,40 @@ export class Journal {
     return [this.#current, this.#previous].filter((file) => file !== undefined)
   }
 
-  async #write(appends: readonly Append[]): Promise<boolean> {
-    const { disk, clock } = this.#parts
-    // Other logs append in the same turn of the event loop.
-    await sleep(clock, 0)
+  readonly #writeNext = (): void => {
+    const { appends, written } = this.#next as Group
     this.#next = undefined
     const journal = this.#current ?? this.#begin(journalNameOf(appends[0] as Append))
-    if (journal.hasFailed) return false
-    for (const { path, position, data, segment } of appends) {
-      journal.ends.set(path, Math.max(journal.ends.get(path) ?? 0, position + data.length))
-      journal.segments.add(segment)
+    this.#writing = journal
+    const onEnd = (isSynced: boolean): void => {
+      this.#writing = undefined
+      this.#idle.wake()
+      if (this.#next !== undefined) atEndOfTurn(this.#parts.clock, stages.journal, this.#writeNext)
+      written.resolve(isSynced)
     }
-    const start = journal.bytes
-    const bytes = encodeEntries(journal.name, start, appends)
-    journal.bytes += bytes.length
-    try {
-      journal.file ??= await disk.open(`${journalFolder}/${journal.name}`, { grows: true })
-      await journal.file.write([bytes], start)
-    } catch (error) {
+    this.#write(journal, appends).then(onEnd, (error) => {
       journal.hasFailed = true
       this.#report(error)
+      onEnd(false)
+    })
+  }
+
+  async #write(journal: JournalFile, appends: readonly Append[]): Promise<boolean> {
+    if (journal.hasFailed) return false
+    const start = journal.bytes
+    const bytes = encodeEntries(journal.name, start, appends)
+    for (const { path, position, pieces, segment } of appends) {
+      const end = position + bytesOf(pieces)
+      journal.ends.set(path, Math.max(journal.ends.get(path) ?? 0, end))
+      journal.segments.add(segment)
     }
+    journal.bytes += bytes.length
     if (start < limits.journalBytesMax && journal.bytes >= limits.journalBytesMax) this.#checkpointAfter(0)
-    return !journal.hasFailed
+    journal.file ??= await this.#parts.disk.open(`${journalFolder}/${journal.name}`, { grows: true })
+    await journal.file.write([bytes], start, atOnce)
+    for (const { position, pieces, segment, isWritten } of appends)
+      if (!isWritten) segment.onJournaled(pieces, position)
+    return true
   }
 
   #begin(name: string): JournalFile {
@@ -181,7 +216,7 @@ export class Journal {
       hasFailed: false,
       ends: new Map(),
       segments: new Set(),
-      removed: new Set(),
+      outdated: new Set(),
     }
     this.#checkpointAfter(limits.journalCheckpointMs)
     return this.#current
@@ -189,18 +224,18 @@ export class Journal {
 
   #checkpointAfter(ms: number): void {
     this.#timer?.cancel()
-    this.#timer = this.#parts.clock.after(ms, () => void this.#checkpoint().catch((error) => this.#report(error)))
+    this.#timer = this.#parts.clock.after(ms, () => void this.checkpoint().catch((error) => this.#report(error)))
   }
 
-  #checkpoint(): Promise<void> {
+  /** Resolves when the segments have all appends that were confirmed before the call. */
+  checkpoint(): Promise<void> {
     return this.#checkpoints.share(async () => {
       try {
         await this.#retirePrevious()
-        await this.#writes.run(async () => {
-          this.#timer?.cancel()
-          this.#previous = this.#current
-          this.#current = undefined
-        })
+        this.#timer?.cancel()
+        this.#previous = this.#current
+        this.#current = undefined
+        while (this.#writing !== undefined && this.#writing === this.#previous) await this.#idle.next()
         await this.#retirePrevious()
       } catch (error) {
         this.#checkpointAfter(limits.journalCheckpointMs)
@@ -216,10 +251,11 @@ export class Journal {
     // Closing only trims the preallocated space.
     await file?.close().catch(expecting(isSystemError))
     const { disk } = this.#parts
-    // The file is missing if it could not be created.
+    const isFlushed = await flushAll(segments)
+    // The file is missing if it could not be created, or if somebody has deleted it.
     if ((await journalsOf(disk)).includes(name)) {
       // The kernel may have dropped the data of a failed sync, so a second sync proves nothing without a second write.
-      if (!(await flushAll(segments))) await replayJournal(disk, name)
+      if (!isFlushed) await replayJournal(disk, name)
       await removeJournal(disk, name)
     }
     this.#previous = undefined

@@ -15,40 +15,58 @@ export const segmentsPerTopicMin = 8
 /** A segment is not ended by record count below this number, because each segment costs one or two files. */
 const segmentRecordsMin = 1_000
 
+/** Where an append begins. */
+interface Place {
+  segment: Segment
+  position: number
+}
+
 export class LogTail {
   readonly #parts: LogParts
   readonly #logIndex: LogIndex
   #sealed = false
   /** Whether the last segment has unsynced writes, which a power cut could lose. */
   #isBehind = false
-  #rule: RetentionRule = {}
+  /** The limits of a segment. */
+  #bytesMax: number
+  #recordsMax = Number.POSITIVE_INFINITY
 
   constructor(parts: LogParts, logIndex: LogIndex) {
     this.#parts = parts
     this.#logIndex = logIndex
+    this.#bytesMax = parts.segmentBytesMax
   }
 
   /** Limits the size of future segments, so that retention can enforce this rule by removing whole segments. */
   fit(rule: RetentionRule): void {
-    this.#rule = rule
+    const { maxBytes, maxRecords, segmentBytesMax = Number.POSITIVE_INFINITY } = rule
+    const share = (max = Number.POSITIVE_INFINITY) => max / segmentsPerTopicMin
+    const asked = Math.min(segmentBytesMax, Math.max(limits.segmentBytesMin, share(maxBytes)))
+    this.#bytesMax = Math.min(this.#parts.segmentBytesMax, asked)
+    this.#recordsMax = Math.max(segmentRecordsMin, share(maxRecords))
   }
 
   #hasRoom(segment: Segment, bytes: number): boolean {
-    const { maxBytes, maxRecords, segmentBytesMax = Number.POSITIVE_INFINITY } = this.#rule
-    const share = (max = Number.POSITIVE_INFINITY) => max / segmentsPerTopicMin
-    const asked = Math.min(segmentBytesMax, Math.max(limits.segmentBytesMin, share(maxBytes)))
-    const bytesMax = Math.min(this.#parts.segmentBytesMax, asked)
-    if (segment.bytes + bytes > bytesMax) return false
-    const records = this.#logIndex.endOffset - segment.firstOffset
-    return records < Math.max(segmentRecordsMin, share(maxRecords))
+    return segment.bytes + bytes <= this.#bytesMax && this.#logIndex.endOffset - segment.firstOffset < this.#recordsMax
+  }
+
+  /**
+   * Appends frames to the last segment through the journal. Returns undefined, or resolves with false, if the caller
+   * must use `write` instead. Otherwise the caller must call `onJournaled` before anything else.
+   */
+  writeToJournal(frames: readonly Uint8Array[], bytes: number): Promise<boolean> | undefined {
+    const current = this.#logIndex.segments.at(-1)
+    if (current === undefined || this.#sealed || this.#isBehind || this.#isEndDamaged(current)) return undefined
+    if (bytes === 0 || bytes > limits.journalLogEntryBytesMax || !this.#hasRoom(current, bytes)) return undefined
+    return this.#parts.files.ifOpen(current.path, (file) => file.appendToJournal?.(frames, current.bytes))
+  }
+
+  onJournaled(bytes: number): Place {
+    return grown(this.#logIndex.segments.at(-1) as Segment, bytes)
   }
 
   /** Appends frames. An empty write starts a new segment. Rejects with `StorageFull` or `StorageFailed`. */
-  async write(
-    frames: readonly Uint8Array[],
-    bytes: number,
-    isSynced = true,
-  ): Promise<{ segment: Segment; position: number }> {
+  async write(frames: readonly Uint8Array[], bytes: number, isSynced = true): Promise<Place> {
     const current = this.#logIndex.segments.at(-1)
     const fits = current !== undefined && bytes > 0 && this.#hasRoom(current, bytes)
     const isOpen = current !== undefined && !this.#sealed && !this.#isEndDamaged(current)
@@ -116,16 +134,14 @@ export class LogTail {
   }
 
   async #extend(segment: Segment, frames: readonly Uint8Array[], bytes: number, isSynced: boolean) {
-    const position = segment.bytes
     await this.#parts.files
-      .use(segment.path, (file) => writeOrCut(file, frames, position, isSynced))
+      .use(segment.path, (file) => writeOrCut(file, frames, segment.bytes, isSynced))
       .catch((error: WriteFailure) => {
         this.#sealed = !error.clean
         throw storageError(error.cause ?? error, segment.path)
       })
-    segment.bytes += bytes
     this.#isBehind = !isSynced
-    return { segment, position }
+    return grown(segment, bytes)
   }
 
   async #begin(id: number, frames: readonly Uint8Array[], bytes: number): Promise<Segment> {
@@ -202,4 +218,10 @@ export function storageError(cause: unknown, path: string): unknown {
     )
   }
   return new GrapevineError('StorageFailed', `The disk failed at ${path}: ${String(cause)}`, { path }, cause)
+}
+
+function grown(segment: Segment, bytes: number): Place {
+  const position = segment.bytes
+  segment.bytes += bytes
+  return { segment, position }
 }

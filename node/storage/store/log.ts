@@ -2,6 +2,7 @@
  * The log of one topic on this peer, which stores batches in the order of their arrival. `LogRepair` repairs damage,
  * and `segment-removal.ts` removes old segments.
  */
+
 import assert from 'node:assert/strict'
 import { Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
@@ -9,7 +10,7 @@ import { limits } from '../../base/limits.ts'
 import { diskErrors, expecting } from '../../base/tasks.ts'
 import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
-import { isOwn } from '../../base/wire/topic.ts'
+import { isLogTopic, isOwn } from '../../base/wire/topic.ts'
 import type { ForkProof } from '../feed/chain.ts'
 import { GroupCommit, type GroupWriter } from './commit.ts'
 import { type FeedStart, FeedState } from './feed-state.ts'
@@ -18,6 +19,7 @@ import { LogIndex } from './log-index.ts'
 import type { LogParts } from './log-parts.ts'
 import { LogRepair, type LogRepairEffects } from './log-repair.ts'
 import { LogTail, storageError } from './log-tail.ts'
+import { PendingBatches } from './pending-batches.ts'
 import { BatchReader } from './reader.ts'
 import { recover } from './recover.ts'
 import { scrub } from './scrub.ts'
@@ -39,7 +41,7 @@ import type {
 } from './topic-log.ts'
 
 interface Listener extends ListenOptions {
-  act: () => void
+  act: (appended?: readonly Batch[]) => void
 }
 
 /** Shared by all logs without listeners to save memory, because a peer may have thousands of idle logs. */
@@ -52,7 +54,9 @@ const retainStepMsMax = 60_000
 
 export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   readonly topic: TopicName
+  cachedBytesMin = 0
   readonly #parts: LogParts
+  readonly #isOrdered: boolean
   readonly #logIndex: LogIndex
   readonly #feedState: FeedState
   readonly #tail: LogTail
@@ -61,7 +65,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   readonly #repairs: LogRepair
   readonly #reader: BatchReader
   #listeners: readonly Listener[] = noListeners
-  #newestPending: Map<FeedId, Batch> | undefined
+  readonly #newestPending = new PendingBatches()
   #pending: StoredBatch[] | undefined
   #hasFailed = false
   /** The time since the last write. `retain` accumulates it in steps, so that a clock change cannot distort it. */
@@ -79,10 +83,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     const { topic, clock } = parts
     this.topic = topic
     this.#parts = parts
+    this.#isOrdered = isLogTopic(topic)
     this.#logIndex = new LogIndex(clock, !isOwn(topic))
     this.#feedState = new FeedState(parts.state, topic)
     this.#tail = new LogTail(parts, this.#logIndex)
-    this.#commit = new GroupCommit(this, clock)
+    this.#commit = new GroupCommit(this, clock, this.#isOrdered)
     this.#repairs = new LogRepair(parts, this.#logIndex, this)
     this.#reader = new BatchReader(parts, this.#logIndex, this.#repairs)
   }
@@ -150,35 +155,41 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
 
   async append(batches: readonly Batch[], { isPatient = false, isSynced, after }: AppendOptions = {}): Promise<void> {
     this.#refuseClosed()
-    const newest = new Map<FeedId, Batch>()
-    for (const batch of batches) {
-      const { head } = batch
-      assert.equal(head.fields.topic, this.topic, 'a batch is stored in the log of its topic')
-      const last =
-        (newest.get(head.feed) ?? this.newestPending(head.feed))?.head.fields.seq ?? this.feeds.get(head.feed)?.last
-      const { seq } = head.fields
-      if (last !== undefined && seq <= last) assert.fail(`batch ${seq} of feed ${head.feed} does not follow ${last}`)
-      newest.set(head.feed, batch)
-    }
+    this.#checkOrder(batches)
     if (batches.length === 0) return
-    this.#newestPending ??= new Map()
-    for (const [feed, batch] of newest) this.#newestPending.set(feed, batch)
+    for (const batch of batches) this.#newestPending.add(batch)
     if (after !== undefined) await after.then(() => this.#refuseClosed())
-    const hidden = batches.filter((batch) => this.#isHidden(batch))
-    if (hidden.length > 0) {
-      const skipping = this.#skip(hidden)
-      this.#skipped = Promise.allSettled([this.#skipped, skipping]).then(() => undefined)
-      await skipping.catch((error) => {
-        for (const [feed, batch] of newest) if (this.newestPending(feed) === batch) this.#newestPending?.delete(feed)
-        throw storageError(error, 'state')
-      })
-    }
-    const shown = hidden.length > 0 ? batches.filter((batch) => !hidden.includes(batch)) : batches
+    const hasHidden = batches.some((batch) => this.#isHidden(batch))
+    const shown = hasHidden ? await this.#skipHidden(batches) : batches
     if (shown.length > 0)
       await this.appendUnordered(shown, {
         isPatient: isPatient && this.#listeners.every((listener) => listener.isPatient),
         isSynced,
       })
+  }
+
+  #checkOrder(batches: readonly Batch[]): void {
+    const newest = batches.length > 1 ? new Map<FeedId, number>() : undefined
+    for (const { head } of batches) {
+      const { topic, seq } = head.fields
+      assert(topic === this.topic, 'a batch is stored in the log of its topic')
+      const last =
+        newest?.get(head.feed) ?? this.newestPending(head.feed)?.head.fields.seq ?? this.feeds.get(head.feed)?.last
+      if (last !== undefined && seq <= last) assert.fail(`batch ${seq} of feed ${head.feed} does not follow ${last}`)
+      newest?.set(head.feed, seq)
+    }
+  }
+
+  /** Resolves with the batches that are not hidden. */
+  async #skipHidden(batches: readonly Batch[]): Promise<readonly Batch[]> {
+    const hidden = batches.filter((batch) => this.#isHidden(batch))
+    const skipping = this.#skip(hidden)
+    this.#skipped = Promise.allSettled([this.#skipped, skipping]).then(() => undefined)
+    await skipping.catch((error) => {
+      for (const batch of batches) this.#newestPending.end(batch.head)
+      throw storageError(error, 'state')
+    })
+    return batches.filter((batch) => !hidden.includes(batch))
   }
 
   #isHidden({ head }: Batch): boolean {
@@ -191,7 +202,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     await this.#feedState.setStarts([...tips].map(([feed, head]) => [feed, startAfter(head)]))
     for (const head of tips.values()) {
       this.#logIndex.skip(head)
-      if (this.#newestPending?.get(head.feed)?.head === head) this.#newestPending.delete(head.feed)
+      this.#newestPending.end(head)
     }
     this.changed()
   }
@@ -199,6 +210,10 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   sync(): Promise<void> {
     // A closed log's files may have been removed, and opening one to sync it would create it again.
     return this.#syncs.share(async () => (this.#closed ? undefined : this.#tail.sync()))
+  }
+
+  idle(): Promise<void> {
+    return this.#commit.idle()
   }
 
   flush(): void {
@@ -229,11 +244,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   }
 
   get isWriting(): boolean {
-    return this.#commit.isBusy || Boolean(this.#newestPending?.size)
+    return this.#commit.isBusy || !this.#newestPending.isEmpty
   }
 
   newestPending(feed: FeedId): Batch | undefined {
-    return this.#newestPending?.get(feed)
+    return this.#newestPending.get(feed)
   }
 
   release(batch: Batch): void {
@@ -450,7 +465,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return this.#pending?.find(({ batch, nextOffset }) => offset < nextOffset && !this.#isHidden(batch))
   }
 
-  onChange(act: () => void, options?: ListenOptions): () => void {
+  onChange(act: Listener['act'], options?: ListenOptions): () => void {
     const listener = { act, ...options }
     // `concat` allocates the exact size, whereas a spread reserves space for 16 more elements.
     this.#listeners = this.#listeners.concat(listener)
@@ -474,8 +489,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   }
 
   appendUnordered(batches: readonly Batch[], options?: AppendOptions): Promise<void> {
-    this.#pending ??= []
-    for (const batch of batches) this.#pending.push(storedAt(batch, this.#pending.at(-1)?.nextOffset ?? this.endOffset))
+    for (const batch of batches) {
+      const stored = storedAt(batch, this.#pending?.at(-1)?.nextOffset ?? this.endOffset)
+      if (this.#pending === undefined) this.#pending = [stored]
+      else this.#pending.push(stored)
+    }
     const written = this.#commit.add(batches, options)
     for (const { act, onRollback } of this.#listeners) if (onRollback !== undefined) act()
     return written
@@ -484,8 +502,7 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
   onFailed(): void {
     this.#hasFailed = true
     const lost = this.#pending?.splice(0) ?? []
-    for (const { batch } of lost)
-      if (this.newestPending(batch.head.feed) === batch) this.#newestPending?.delete(batch.head.feed)
+    for (const { batch } of lost) this.#newestPending.end(batch.head)
     for (const { onRollback } of this.#listeners) onRollback?.(lost)
   }
 
@@ -500,30 +517,35 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     let [offset, bytes] = [this.endOffset, 0]
     for (const batch of batches) {
       // A disk in memory keeps the pieces, and would keep Node's whole buffer pool with them.
-      const into = (checksum ? Buffer.allocUnsafe : Buffer.alloc)(frameHeaderBytes)
+      const into = checksum ? Buffer.allocUnsafe(frameHeaderBytes) : Buffer.alloc(frameHeaderBytes)
       pieces.push(...frameOf(batch, offset, { into, checksum }))
       offset += batch.head.fields.count
       bytes += frameBytes(batch)
     }
     const write = () => this.#tail.write(pieces, bytes, isSynced)
-    let { segment, position } = await this.#parts.space.write(this.topic, batches, bytes, write)
+    const journaling = this.#isOrdered ? this.#tail.writeToJournal(pieces, bytes) : undefined
+    let { segment, position } =
+      journaling !== undefined && (await journaling)
+        ? this.#tail.onJournaled(bytes)
+        : await this.#parts.space.write(this.topic, batches, bytes, write)
     const finished = this.#logIndex.segments.at(-2)
     if (position === fileHeaderBytes && finished !== undefined) this.#writeIndex(finished)
     for (const batch of batches) {
       const { head } = batch
       const length = frameBytes(batch)
-      this.#reader.keep(this.endOffset, batch)
+      if (batch.body.length >= this.cachedBytesMin) this.#reader.keep(this.endOffset, batch)
       this.#logIndex.add({ segment, position, length, offset: this.endOffset, head }, starts?.get(head.feed)?.floor)
-      if (this.#newestPending?.get(head.feed) === batch) this.#newestPending.delete(head.feed)
+      this.#newestPending.end(head)
       // The batch was being written when the topic was deleted, or a repair restored it.
       if (this.#isHidden(batch)) this.#hiddenEnd = this.endOffset
       position += length
     }
     this.#tail.markSynced()
-    this.#pending?.splice(0, batches.length)
+    if (this.#pending?.length === batches.length) this.#pending = undefined
+    else this.#pending?.splice(0, batches.length)
     this.#hasFailed = false
     this.#idleMs = 0
-    this.changed()
+    this.changed(batches)
   }
 
   #writeIndex(segment: Segment): void {
@@ -554,11 +576,11 @@ export class SegmentLog implements TopicLog, GroupWriter, LogRepairEffects {
     return starts
   }
 
-  changed(): void {
+  changed(appended?: readonly Batch[]): void {
     this.changes++
     for (const { act } of this.#listeners) {
       try {
-        act()
+        act(appended)
       } catch (error) {
         // Rethrow outside this call, so that a listener's error is reported but does not fail the write.
         queueMicrotask(() => {

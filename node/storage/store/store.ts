@@ -51,6 +51,8 @@ export interface Store {
    * segment is being thinned, `path` names its temporary copy: see `originalPathOf`.
    */
   files(): { topic: TopicName; path: string; bytes: number }[]
+  /** Resolves when those files have the bytes that are so far only in the journal. */
+  checkpoint(): Promise<void>
   close(): Promise<void>
 }
 
@@ -131,6 +133,7 @@ class SegmentStore implements Store {
       freeBytesMin,
       storedBytes: () => this.bytes(),
     })
+    this.space.onChange(() => this.#journal.onLowDisk())
     this.#cache = new BatchCache(limits.cacheBytesMax, ports.clock)
     this.#files = new OpenFiles(this.#ports.disk, limits.openFilesMax, ports.clock)
   }
@@ -186,6 +189,10 @@ class SegmentStore implements Store {
     return [...this.#logs.values()].flatMap(({ topic, segments }) =>
       segments.map(({ path, bytes }) => ({ topic, path, bytes })),
     )
+  }
+
+  checkpoint(): Promise<void> {
+    return this.#journal.checkpoint()
   }
 
   async close(): Promise<void> {

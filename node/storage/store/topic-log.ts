@@ -110,6 +110,8 @@ export interface TopicLog {
   readonly newestTime: number
   readonly changes: number
   readonly isWriting: boolean
+  /** A new batch with a smaller body does not enter the cache. Raise it while nobody reads such batches. */
+  cachedBytesMin: number
   newestPending(feed: FeedId): Batch | undefined
   /**
    * Appends batches, and resolves when they are durable. Batch numbers must increase within each feed, and skipped
@@ -120,6 +122,8 @@ export interface TopicLog {
   /** Resolves when all batches appended with `isSynced: false` are durable. Rejects like `append`. */
   sync(): Promise<void>
   flush(): void
+  /** Resolves when no write is in progress. */
+  idle(): Promise<void>
   /** Resolves with undefined if the batch is absent or damaged. Rejects with `StorageFailed` on a disk error. */
   read(feed: FeedId, seq: number): Promise<Batch | undefined>
   /** Like `read`, but returns the batch only if it is in the cache. */
@@ -191,6 +195,7 @@ export interface TopicLog {
   recordsOf(author: PeerId, from?: number, to?: number): number
   /** Returns a batch that is still being written. After a failed write, returns undefined until a write succeeds. */
   pendingAt(offset: number): StoredBatch | undefined
-  onChange(act: () => void, options?: ListenOptions): () => void
+  /** `appended` is set if the change consists of these new batches. */
+  onChange(act: (appended?: readonly Batch[]) => void, options?: ListenOptions): () => void
   close(): Promise<void>
 }

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { QuickVoters } from '../../../node/messaging/log/consensus/quick-voters.ts'
 import type { ReplicaId } from '../../../node/messaging/log/consensus/replica-id.ts'
-import { PushQueue } from '../../../node/network/sync/push-queue.ts'
+import { Pushes } from '../../../node/messaging/log/transport/pushes.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -15,7 +15,7 @@ function quickVoters(voters: string) {
   const quick = new QuickVoters({ leader: replica('a'), voters: replicas(voters) })
   const first = (seq: number, now: number, isUrgent = false) => {
     const chosen = quick.choose(seq, isUrgent, now)
-    return chosen === undefined ? 'all' : [...chosen].join('')
+    return chosen === undefined ? 'all' : chosen.map(([name]) => name).join('')
   }
   return { quick, first }
 }
@@ -53,19 +53,21 @@ test('a replica that holds all but the batches on their way is level', () => {
 test('batches that nobody waits for go together, in their order, before the next one or after a moment', () => {
   const clock = handClock()
   const sent: string[] = []
-  const queue = new PushQueue({ sendMany: (frames) => sent.push(frames.map(String).join()) > 0 }, clock)
-  const sendSoon = (number) => queue.sendWithin(limits.pushGatherMs, 'a', Uint8Array.of(number))
-  sendSoon(2)
-  sendSoon(3)
-  queue.send('another topic', Uint8Array.of(1))
-  assert.equal(sent, ['1'])
-  queue.send('a', Uint8Array.of(4))
-  assert.equal(sent, ['1', '2,3,4'])
-  sendSoon(5)
+  const link = { hasRoom: true, send: (frame) => sent.push(frame), sendMany: (frames) => sent.push(...frames) }
+  const pushes = new Pushes(link, clock)
+  const push = (topic, seq, waitMs = 0) =>
+    pushes.push({ head: { feed: topic, fields: { topic, seq } }, body: new Uint8Array(1) }, `${topic}${seq}`, waitMs)
+  push('a', 2, limits.pushGatherMs)
+  push('a', 3, limits.pushGatherMs)
+  push('b', 1)
+  assert.equal(sent, ['b1'])
+  push('a', 4)
+  assert.equal(sent.splice(0), ['b1', 'a2', 'a3', 'a4'])
+  push('a', 5, limits.pushGatherMs)
   clock.pass(limits.pushGatherMs - 1)
-  assert.is(sent.length, 2)
+  assert.equal(sent, [])
   clock.pass(1)
-  assert.equal(sent, ['1', '2,3,4', '5'])
+  assert.equal(sent, ['a5'])
   assert.is(clock.timers, 0)
 })
 

@@ -1,6 +1,7 @@
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { atEndOfTurn, joinFrames } from '../../../node/network/host/frame-joining.ts'
+import { atEndOfTurn, stages } from '../../../node/base/turn.ts'
+import { joinFrames } from '../../../node/network/host/frame-joining.ts'
 import { handClock } from '../../helper/clock.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -27,7 +28,7 @@ test('the frames of a turn are sent together at its end', () => {
 
 test('frames that links send at the end of a turn share the write of that turn', () => {
   const { clock, writes, send } = connection()
-  for (const text of 'ab') atEndOfTurn(clock, () => send(text))
+  for (const text of 'ab') atEndOfTurn(clock, stages.link, () => send(text))
   clock.pass(0)
   assert.equal(writes, ['ab'])
 })

@@ -1,4 +1,5 @@
 /** Many logs append at once, so that they use the journal. GRAPEVINE_SEEDS adds seeds. */
+
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { withOverrides } from '../../../node/base/overrides.ts'
@@ -6,6 +7,7 @@ import { withTasks } from '../../../node/base/tasks.ts'
 import { decodeEntries, encodeEntries } from '../../../node/storage/store/journal-file.ts'
 import { openState } from '../../../node/storage/store/state.ts'
 import { openStore } from '../../../node/storage/store/store.ts'
+import { syncMarksPath } from '../../../node/storage/store/sync-marks.ts'
 import { SimDisk } from '../../../sim/world/disk.ts'
 import { Rng } from '../../../sim/world/random.ts'
 import { VirtualTime } from '../../../sim/world/time.ts'
@@ -15,11 +17,20 @@ import { feed } from './fixture.ts'
 const test = suite('store')
 const [first, last = first] = (process.env.GRAPEVINE_SEEDS ?? '1-10').split('-').map(Number)
 const topics = Array.from({ length: 3 * limits.directSyncsMax }, (_, at) => `t${at}`)
+/** The topics of ordered logs, whose small appends reach their segments later. */
+const logs = topics.map((_, at) => `$logs.${'a'.repeat(16)}.${at}`)
 const failure = (code) => Object.assign(new Error(code), { code })
+
+const encoded = (name, entries) =>
+  encodeEntries(
+    name,
+    0,
+    entries.map(({ data, ...entry }) => ({ ...entry, pieces: [data] })),
+  )
 
 class Machine {
   time = new VirtualTime()
-  confirmed = new Map(topics.map((topic) => [topic, []]))
+  confirmed = new Map()
   feeds = new Map()
   nonces = new Map()
   reported = []
@@ -27,6 +38,8 @@ class Machine {
   life = 0
   /** Selects the files whose syncs fail. */
   fails = (_path) => false
+  /** Selects the files whose writes reach the disk, and then report a failure. */
+  failsAfterWriting = (_path) => false
   /** Returns the code with which an open or a write fails before it does anything. */
   refusal = (_path, _how) => undefined
 
@@ -79,6 +92,8 @@ class Machine {
     const file = await this.disk.open(path, options)
     const write = async (pieces, position, how) => {
       if (this.refusal(path, how)) throw failure(this.refusal(path, how))
+      if (this.failsAfterWriting(path))
+        await file.write(pieces, position, how).then(() => Promise.reject(failure('ENOSPC')))
       if (how?.isSynced === false || !this.fails(path)) return file.write(pieces, position, how)
       this.disk.contentOf(path).losePower({ float: () => 0 })
       throw failure('EIO')
@@ -104,11 +119,11 @@ class Machine {
     const isLastSynced = unsynced === 0 || (unsynced > 1 && bytes % 2 === 1)
     for (const batch of batches) await log.append([batch], { isSynced: isLastSynced && batch === batches.at(-1) })
     if (!isLastSynced) await log.sync()
-    this.confirmed.get(topic).push(batches.map(({ head }) => head))
+    this.confirmed.set(topic, [...(this.confirmed.get(topic) ?? []), batches.map(({ head }) => head)])
   }
 
-  async rounds(count) {
-    for (let round = 0; round < count; round++) await this.run(Promise.all(topics.map((topic) => this.append(topic))))
+  async rounds(count, names = topics) {
+    for (let round = 0; round < count; round++) await this.run(Promise.all(names.map((topic) => this.append(topic))))
   }
 
   async remove(topic) {
@@ -134,20 +149,20 @@ class Machine {
   }
 }
 
-async function busy() {
+async function busy(names = topics) {
   const machine = await new Machine().start()
-  await machine.rounds(4)
+  await machine.rounds(4, names)
   assert.is(machine.journals.length, 1)
   return machine
 }
 
-test('a few logs sync their own files', async () => {
+test('a few topics sync their own files', async () => {
   const machine = await new Machine().start()
   for (const _ of [1, 2, 3]) await machine.run(Promise.all(topics.slice(0, 3).map((topic) => machine.append(topic))))
   assert.equal(machine.journals, [])
 })
 
-test('many logs share their syncs, and lose nothing in a power cut', async () => {
+test('many topics share their syncs, and lose nothing in a power cut', async () => {
   const machine = await busy()
   machine.syncs = 0
   await machine.rounds(10)
@@ -247,6 +262,88 @@ test('a write that finds the disk full leaves its segment in use', async () => {
   assert.equal([error.code, (await machine.store.open('t0')).segmentCount], ['StorageFull', 1])
 })
 
+test('the appends of ordered logs take one write for each turn', async () => {
+  const machine = await busy(logs)
+  const written = []
+  machine.refusal = (path) => void written.push(path)
+  await machine.rounds(10, logs)
+  const appends = written.filter((path) => path !== syncMarksPath)
+  assert.equal(appends, Array(10).fill(machine.journals[0]))
+  await machine.survivesPowerCut()
+  assert.equal(machine.store.found, [])
+})
+
+test('an ordered log reads the appends that only the journal has', async () => {
+  const machine = await busy(logs)
+  for (const topic of logs) (await machine.store.open(topic)).cachedBytesMin = Number.POSITIVE_INFINITY
+  await machine.rounds(3, logs)
+  assert.equal(await machine.lost(), [])
+})
+
+for (const [name, act] of Object.entries({
+  'a checkpoint': (store) => store.checkpoint(),
+  'an orderly stop': (store) => store.close(),
+}))
+  test(`after ${name}, the segments of ordered logs are complete without the journal`, async () => {
+    const machine = await busy(logs)
+    await machine.run(act(machine.store))
+    assert.equal(machine.journals, [])
+    await machine.survivesPowerCut()
+  })
+
+test('a large append follows the small appends that only the journal has', async () => {
+  const machine = await busy(logs)
+  await machine.run(machine.append(logs[0], 2 * limits.journalEntryBytesMax))
+  await machine.rounds(1, logs)
+  await machine.survivesPowerCut()
+  assert.equal(machine.store.found, [])
+})
+
+test('appends that only the journal has outlast segments that cannot be written', async () => {
+  const machine = await busy(logs)
+  machine.refusal = (path) => path.endsWith('.seg') && 'EIO'
+  await machine.pass(3 * limits.journalCheckpointMs)
+  assert.equal([machine.journals.length, machine.reported[0]], [1, 'StorageFailed'])
+  machine.refusal = () => undefined
+  await machine.pass(2 * limits.journalCheckpointMs)
+  assert.equal([machine.journals, await machine.lost()], [[], []])
+  await machine.rounds(2, logs)
+  await machine.survivesPowerCut()
+})
+
+test('a checkpoint completes the segments, although the journal was deleted while the peer ran', async () => {
+  const machine = await busy(logs)
+  await machine.run(machine.disk.remove(machine.journals[0]))
+  await machine.run(machine.store.checkpoint())
+  await machine.survivesPowerCut()
+})
+
+test('the entry of a refused append is not replayed over a later append', async () => {
+  const [topic] = logs
+  const machine = await busy([topic])
+  const { space } = machine.store
+  machine.failsAfterWriting = (path) => path.startsWith('journal/')
+  space.needOf = () => 'bulk'
+  space.setTight(true)
+  const error = await machine.run(machine.append(topic).catch((error) => error))
+  assert.is(error?.code, 'StorageFull')
+  machine.failsAfterWriting = () => false
+  space.setTight(false)
+  machine.feeds.clear()
+  await machine.run(machine.append(topic))
+  await machine.survivesPowerCut()
+})
+
+test('a deleted journal is reported by every ordered log that it had appends of', async () => {
+  const machine = await busy(logs)
+  await machine.pass(2 * limits.syncMarkMs)
+  machine.crash('killed')
+  await machine.run(machine.disk.remove(machine.journals[0]))
+  await machine.start()
+  const reported = new Set(machine.store.found.map(({ topic }) => topic))
+  assert.equal([new Set(await machine.lost()), reported], [new Set(logs), new Set(logs)])
+})
+
 test('damage is reported again after a start that did not last', async () => {
   const machine = await busy()
   machine.disk.flipBit(machine.journals[0])
@@ -262,7 +359,7 @@ test('damage is reported again after a start that did not last', async () => {
 test('a message that looks like an entry is not replayed, even if its own entry is damaged', () => {
   const entry = { path: 'topics/a/0.seg', position: 16, data: Buffer.from('x') }
   const [name, guess] = ['1'.repeat(16), '2'.repeat(16)]
-  const bytes = encodeEntries(name, 0, [{ ...entry, data: encodeEntries(guess, 0, [entry]) }, entry])
+  const bytes = encoded(name, [{ ...entry, data: encoded(guess, [entry]) }, entry])
   bytes[0] ^= 1
   const { entries, isDamaged } = decodeEntries(name, bytes)
   assert.equal([entries, isDamaged], [[entry], true])
@@ -271,7 +368,7 @@ test('a message that looks like an entry is not replayed, even if its own entry 
 test('every flipped bit of a journal costs one entry, and is reported', () => {
   const entry = { path: 'topics/a/0.seg', position: 16, data: Buffer.from('xyz') }
   const name = '1'.repeat(16)
-  const whole = Buffer.concat([encodeEntries(name, 0, [entry, entry, entry]), Buffer.alloc(2_000)])
+  const whole = Buffer.concat([encoded(name, [entry, entry, entry]), Buffer.alloc(2_000)])
   for (let bit = 0; bit < 8 * (whole.length - 2_000); bit++) {
     const bytes = Buffer.from(whole)
     bytes[bit >> 3] ^= 1 << (bit & 7)
@@ -280,8 +377,14 @@ test('every flipped bit of a journal costs one entry, and is reported', () => {
   }
 })
 
-for (let seed = first; seed <= last; seed++)
-  test(`crashes, full disks and a flipped bit lose nothing unreported (seed ${seed})`, async () => {
+const seeds = Array.from({ length: last - first + 1 }, (_, at) => first + at)
+const runs = seeds.flatMap((seed) => [
+  { seed, kind: 'topics', names: topics },
+  { seed, kind: 'ordered logs', names: logs },
+])
+
+for (const { seed, kind, names } of runs)
+  test(`crashes, full disks and a flipped bit lose nothing of ${kind} unreported (seed ${seed})`, async () => {
     const machine = await new Machine(seed, seed % 2 ? 8_000 : undefined).start()
     const { random, disk } = machine
     const keepWriting = async (topic) => {
@@ -293,7 +396,7 @@ for (let seed = first; seed <= last; seed++)
     for (let life = 1; life <= 3; life++) {
       if (random.chance(0.3)) disk.capacity = disk.used + random.int(0, 200_000)
       const codes = new Set()
-      for (const topic of topics) keepWriting(topic).catch(({ code }) => codes.add(code))
+      for (const topic of names) keepWriting(topic).catch(({ code }) => codes.add(code))
       await machine.pass(random.int(5, 50))
       machine.crash(random.pick(['power', 'power', 'killed']))
       assert.ok(codes.isSubsetOf(new Set(['StorageFull', 'ENOSPC'])), [...codes].join())

@@ -27,6 +27,9 @@ export class Page<Note> {
   tenants: (string | undefined)[] | undefined
   lanes: (Lane | undefined)[] | undefined
   notes: (Note | undefined)[] | undefined
+  /** No message outside of this range has a note. */
+  notesFrom = pageSpan
+  notesTo = 0
   size = 0
   ready = 0
   /** No message of the page is due before this time. */
@@ -34,6 +37,20 @@ export class Page<Note> {
 
   constructor(first: number) {
     this.first = first
+  }
+
+  setNote(at: number, note: Note | undefined): void {
+    if (note !== undefined) {
+      this.notes ??= new Array(pageSpan)
+      this.notesFrom = Math.min(this.notesFrom, at)
+      this.notesTo = Math.max(this.notesTo, at + 1)
+    }
+    if (this.notes === undefined) return
+    this.notes[at] = note
+    while (this.notesFrom < this.notesTo && this.notes[this.notesFrom] === undefined) this.notesFrom++
+    if (this.notesFrom < this.notesTo) return
+    this.notesFrom = pageSpan
+    this.notesTo = 0
   }
 
   standingAt(at: number): Standing | undefined {

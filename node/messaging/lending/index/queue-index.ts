@@ -45,6 +45,8 @@ export class QueueIndex<Note> {
   #lastPlace = -1
   /** Most steps touch consecutive messages. */
   #lastPage: Page<Note> | undefined
+  /** A queue whose consumers keep up empties its page after each message. */
+  #emptied: Page<Note> | undefined
 
   get lanes(): number {
     return this.#lanes.size
@@ -56,7 +58,7 @@ export class QueueIndex<Note> {
 
   add(offset: number, { bytes, priority, expires, tenant, lane }: Indexed, standing: Standing, until = 0): void {
     const at = offset % pageSpan
-    const page = this.#pageOf(offset) ?? getOrAdd(this.#pages, offset - at, (first) => new Page<Note>(first))
+    const page = this.#pageOf(offset) ?? this.#addPage(offset - at)
     page.bytes[at] = bytes
     page.priorities[at] = priority
     if (expires !== undefined) page.expires ??= new Float64Array(pageSpan)
@@ -166,17 +168,17 @@ export class QueueIndex<Note> {
 
   setNote(offset: number, note: Note | undefined): void {
     const page = this.#pageOf(offset) as Page<Note>
-    page.notes ??= new Array(pageSpan)
-    page.notes[offset % pageSpan] = note
+    page.setNote(offset % pageSpan, note)
   }
 
   *notes(): Generator<Note> {
     for (const page of this.#pages.values()) for (const note of page.notes ?? []) if (note !== undefined) yield note
   }
 
-  /** Returns the notes of the page that begins at `first`. */
-  notesFrom(first: number): readonly (Note | undefined)[] {
-    return this.#pages.get(first)?.notes ?? []
+  /** Returns the notes of the page that begins at `first`, or undefined if it has none. */
+  notesOf(first: number): Pick<Page<Note>, 'notes' | 'notesFrom' | 'notesTo'> | undefined {
+    const page = this.#pages.get(first)
+    return page !== undefined && page.notesTo > 0 ? page : undefined
   }
 
   /** Returns the first message of a group that matches, from the offset `from` on. */
@@ -230,6 +232,7 @@ export class QueueIndex<Note> {
 
   /** Rebuilds the selections that consist mostly of outdated entries. Call this from time to time. */
   tidy(): void {
+    this.#emptied = undefined
     for (const selection of this.selections) {
       if (selection.ready.size <= 2 * this.counts.ready + pageSpan) continue
       selection.ready.clear()
@@ -249,6 +252,13 @@ export class QueueIndex<Note> {
       wakeAt = Math.min(wakeAt, page.dueAt(at))
     }
     page.wakeAt = wakeAt
+  }
+
+  #addPage(first: number): Page<Note> {
+    const page = this.#emptied?.first === first ? this.#emptied : new Page<Note>(first)
+    this.#emptied = undefined
+    this.#pages.set(first, page)
+    return page
   }
 
   #pageOf(offset: number): Page<Note> | undefined {
@@ -290,15 +300,17 @@ export class QueueIndex<Note> {
   }
 
   #unplace(offset: number): void {
-    const place = this.#places.get(offset)
+    const place = this.#places.size > 0 ? this.#places.get(offset) : undefined
     if (place !== undefined && this.#places.delete(offset)) this.#placed.delete(place)
   }
 
   #forget(page: Page<Note>, at: number): void {
-    if (page.notes !== undefined) page.notes[at] = undefined
+    page.setNote(at, undefined)
     this.size--
     if (--page.size > 0) return
     this.#pages.delete(page.first)
+    page.wakeAt = Number.POSITIVE_INFINITY
+    this.#emptied = page
     this.#lastPage = undefined
   }
 }

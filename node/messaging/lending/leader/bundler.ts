@@ -9,6 +9,8 @@ import { limits } from '../../../base/limits.ts'
 import type { Timer, Timers } from '../../../base/ports.ts'
 
 const skipsMax = 255
+/** Each useless wait costs a round trip of request and reply up to 60 ms, so two of them must be enough. */
+const backOffFactor = 16
 
 export class Bundler {
   readonly #clock: Timers
@@ -29,6 +31,11 @@ export class Bundler {
   /** Call this before the `holds` that first counts a new message. */
   onArrival(): void {
     this.#isDue ||= this.#clock.now() - this.#deliveredAt >= limits.bundleMs
+  }
+
+  /** Takes the place of `holds` if no message is ready, or no consumer waits. */
+  onNothingToHold(): void {
+    this.#isDue = false
   }
 
   /** Whether the `ready` messages should wait for more. `room` is the credit of the consumers that can wait. */
@@ -57,7 +64,7 @@ export class Bundler {
 
   #onSilence(): void {
     this.#timer = undefined
-    this.#skips = this.#backOff = Math.min(skipsMax, 2 * this.#backOff + 1)
+    this.#skips = this.#backOff = Math.min(skipsMax, backOffFactor * (this.#backOff + 1) - 1)
     this.#release()
   }
 }

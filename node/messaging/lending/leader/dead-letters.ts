@@ -40,7 +40,7 @@ export class DeadLetters {
   forward(): void {
     const { steadyNow } = this.#leader
     if (this.running !== undefined || steadyNow < this.#pausedUntil) return
-    if (this.#next.first === undefined && steadyNow >= this.#retryAt)
+    if (this.#failed.length > 0 && this.#next.first === undefined && steadyNow >= this.#retryAt)
       for (const offset of this.#failed.splice(0)) this.#next.add(offset)
     if (this.#next.first === undefined) return
     this.running = this.#leader.attempt('forward dead letters', this.#forwardAll()).finally(() => {

@@ -81,10 +81,14 @@ export class Dispatcher {
   }
 
   /** Divides the ready messages among the waiting requests, and returns the requests that are complete. */
-  lend(): Pull[] {
+  lend(): readonly Pull[] {
     const { selections, consumers, isPaused, isServing, state } = this.#leader
     const { counts, wakeAt } = state.index
     const others = this.#waiting.outOfLine()
+    if (others.length === 0 && (counts.ready === 0 || this.#waiting.all.size === 0)) {
+      this.bundler.onNothingToHold()
+      return others
+    }
     for (const pull of others) pull.selection = selections.of(pull.request, pull.end)
     const mayServe = (pull: Pull): boolean => this.#mayServe(pull)
     // The bundler asks whether there is room for more than twice the ready messages.
@@ -100,7 +104,10 @@ export class Dispatcher {
     const isEnough = counts.ready >= room
     const takesAll = ({ consumer, request }: Pull) =>
       consumer === undefined || (isEnough && request.max >= limits.groupBusyRecords)
-    for (const [priority, equals] of Map.groupBy(pulls, priorityOf)) {
+    for (let from = 0, to = 0; from < pulls.length; from = to) {
+      const priority = priorityOf(pulls[from] as Pull)
+      while (to < pulls.length && priorityOf(pulls[to] as Pull) === priority) to++
+      const equals = pulls.slice(from, to)
       let left = consumers.isOutranked(priority) ? equals.filter(({ consumer }) => consumer === undefined) : equals
       while (left.length > 0) left = left.filter((pull) => this.#takeTurn(pull, takesAll(pull)))
     }
@@ -139,7 +146,8 @@ export class Dispatcher {
     const known = this.#waiting.all.get(holder)
     if (known?.request.number === number) return known.result.promise
     if (known !== undefined && known.request.number > number) return Promise.resolve(none)
-    const [attempt] = /~.*/.exec(holder) ?? []
+    if (this.#emptyPolls.has(holder)) return Promise.resolve(none)
+    const attempt = holder.includes('~') ? holder.slice(holder.indexOf('~')) : undefined
     if (attempt !== undefined && this.#isOutdated(attempt)) return undefined
     const first = (attempt && held.keys().find((each) => each.endsWith(attempt))) || holder
     const offsets =
@@ -171,8 +179,21 @@ export class Dispatcher {
     leader.selections.decline(request)
     const selection = leader.selections.of(request, end)
     const turn = consumer?.turn ?? this.nextTurn()
-    const taken = { offsets: [], bytes: 0, isReady: false, note: undefined, followers: undefined }
-    this.#waiting.add({ request, consumer, end, turn, result, timer, isHurried, selection, ...taken })
+    this.#waiting.add({
+      request,
+      consumer,
+      end,
+      turn,
+      result,
+      timer,
+      isHurried,
+      selection,
+      offsets: [],
+      bytes: 0,
+      isReady: false,
+      note: undefined,
+      followers: undefined,
+    })
     if (consumer !== undefined) {
       const seat = where === undefined ? request.seat : undefined
       consumer.room = seat?.room ?? 0

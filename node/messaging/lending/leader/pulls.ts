@@ -28,6 +28,8 @@ export interface Pull {
   isReady: boolean
 }
 
+const noPulls: readonly Pull[] = []
+
 export class Pulls {
   readonly all = new Map<Holder, Pull>()
   /** The requests that may be due whatever their turn, such as those with a selector. */
@@ -39,7 +41,7 @@ export class Pulls {
   /** Whether every request is of a consumer that is in no hurry. */
   get mayAllWait(): boolean {
     const mayWait = ({ consumer, isHurried }: Pull): boolean => consumer !== undefined && !isHurried
-    return this.#polls.length === 0 && this.#outOfLine.values().every(mayWait)
+    return this.#polls.length === 0 && this.outOfLine().every(mayWait)
   }
 
   add(pull: Pull): void {
@@ -59,13 +61,19 @@ export class Pulls {
     this.#outOfLine.add(pull)
   }
 
-  outOfLine(): Pull[] {
-    return [...this.#outOfLine]
+  outOfLine(): readonly Pull[] {
+    return this.#outOfLine.size === 0 ? noPulls : [...this.#outOfLine]
   }
 
   /** Returns the first `count` requests of each line that may be served. */
   first(count: number, mayServe: (pull: Pull) => boolean): Pull[] {
-    return [this.#consumers, this.#polls].flatMap((line) => line.values().filter(mayServe).take(count).toArray())
+    const first: Pull[] = []
+    for (const line of [this.#consumers, this.#polls]) {
+      const end = first.length + count
+      for (let at = 0; at < line.length && first.length < end; at++)
+        if (mayServe(line[at] as Pull)) first.push(line[at] as Pull)
+    }
+    return first
   }
 
   #lineOf({ consumer }: Pull): Pull[] {

@@ -6,7 +6,7 @@
 
 import { limits } from '../../../base/limits.ts'
 import type { DeadReason, FeedId, PeerId } from '../../../base/types.ts'
-import { getOrAdd } from '../../../base/wire/maps.ts'
+import { getOrAdd, memoized } from '../../../base/wire/maps.ts'
 import { peerOf } from '../../log/consensus/replica-id.ts'
 import type { LogContext } from '../../log/context.ts'
 import type { Replica } from '../../log/contract.ts'
@@ -60,6 +60,7 @@ type StoredPage = { notes: Note[]; runs: [at: number, count: number, note: numbe
 
 const factsRegister = 'queue'
 const pagePrefix = 'loans/'
+const pageNameOf = memoized((first: number): string => pagePrefix + first)
 /** A forgotten loan only lets a late acknowledgement of a finished message succeed. */
 const revokedKept = 100
 
@@ -121,7 +122,7 @@ export class QueueState implements Attachment {
   storedNoteOf(offset: number): Note | undefined {
     const first = offset - (offset % pageSpan)
     if (this.#loaded?.first !== first) {
-      const page = jsonIn<StoredPage>(this.#partition.registers, pagePrefix + first)
+      const page = jsonIn<StoredPage>(this.#partition.registers, pageNameOf(first))
       const { notes: stored = [], runs = [], time = 0, by } = page ?? {}
       // The timeouts keep their lengths, whatever the clock of the earlier leader has shown.
       const skewMs = by === undefined ? 0 : skewOf(time, this.#logs.clock.now(), this.#logs.topics.behindMs(by))
@@ -140,7 +141,7 @@ export class QueueState implements Attachment {
     this.#loaded = undefined
     for (const name of this.#partition.registers.committedNames()) {
       const first = name.startsWith(pagePrefix) ? Number(name.slice(pagePrefix.length)) : undefined
-      if (first !== undefined && this.index.notesFrom(first).length === 0) this.#touch(first)
+      if (first !== undefined && this.index.notesOf(first) === undefined) this.#touch(first)
     }
   }
 
@@ -174,12 +175,13 @@ export class QueueState implements Attachment {
   }
 
   beforeWrite(): void {
+    if (this.#finished.length === 0) return
     this.store.finish(this.#finished.map(({ from, to }) => [from, to]))
     this.#finished = []
   }
 
   changes(): ReturnType<Attachment['changes']> {
-    const changes = this.#nextPages().map((first): [string, Uint8Array] => [pagePrefix + first, this.#encode(first)])
+    const changes = this.#nextPages().map((first): [string, Uint8Array] => [pageNameOf(first), this.#encode(first)])
     if (this.#hasNewFacts) changes.push([factsRegister, registerValueOf(this.#facts)])
     return [...changes, ...(this.companion?.changes() ?? [])]
   }
@@ -192,7 +194,10 @@ export class QueueState implements Attachment {
   }
 
   #nextPages(): number[] {
-    return [...this.#changedPages.values().take(limits.queuePagesPerWriteMax)]
+    const pages = this.#changedPages
+    return pages.size <= limits.queuePagesPerWriteMax
+      ? [...pages]
+      : [...pages.values().take(limits.queuePagesPerWriteMax)]
   }
 
   #touch(offset: number): void {
@@ -201,12 +206,12 @@ export class QueueState implements Attachment {
   }
 
   #encode(first: number): Uint8Array {
-    const all = this.index.notesFrom(first)
+    const { notes: all = [], notesFrom = 0, notesTo = 0 } = this.index.notesOf(first) ?? {}
     const numbers = new Map<Note, number>()
     const runs: StoredPage['runs'] = []
-    for (let at = 0, end = 1; at < all.length; at = end++) {
+    for (let at = notesFrom, end = at + 1; at < notesTo; at = end++) {
       const note = all[at]
-      while (end < all.length && all[end] === note) end++
+      while (end < notesTo && all[end] === note) end++
       if (note !== undefined) runs.push([at, end - at, getOrAdd(numbers, note, () => numbers.size)])
     }
     const time = Math.floor(this.#logs.clock.now())

@@ -1,6 +1,6 @@
 /** Creates logs, adds partitions to them, and deletes them. See docs/internals/logs.md, "Names". */
 
-import { sleep } from '../../../base/async.ts'
+import { sleep, Wakeup } from '../../../base/async.ts'
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { operatingErrors } from '../../../base/tasks.ts'
@@ -11,9 +11,6 @@ import type { LogsOptions } from '../options.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import { founderOf, growthNameOf, type LogEntry, topicsOf } from './entries.ts'
 import { whyUndecided } from './naming.ts'
-
-/** Applications declare their queues one after another, and each step takes only a few milliseconds. */
-const firstLookMs = 1
 
 export class Creation {
   readonly #logs: ReplicatedLogs
@@ -28,13 +25,16 @@ export class Creation {
     const { settings, isGiven, change, codec, stored } = options
     const { entry, unpublished, isNew = false } = await this.#logs.naming.claim(name, settings)
     const topics = entry.creator === this.#logs.me && unpublished !== undefined ? topicsOf(entry) : []
-    await this.#found(entry, topics)
-    if (isNew && stored !== undefined) await this.#logs.store(entry, stored)
-    if (unpublished !== undefined) {
+    const publish = async (): Promise<void> => {
+      if (isNew && stored !== undefined) await this.#logs.store(entry, stored)
+      if (unpublished === undefined) return
       if (Object.keys(change).length > 0) await this.#logs.configure(entry, change, codec)
       await this.#logs.entries.publish(unpublished)
-      this.#requestCopies(topics)
     }
+    const founding = this.#found(entry, topics)
+    // The clients of a queue wait for its leader. Those of other logs would be told that there is none.
+    await Promise.all([founding, entry.queue ? publish() : founding.then(publish)])
+    this.#requestCopies(topics)
     const conflict = isGiven ? logConflict(name, settings, entry) : undefined
     if (conflict !== undefined) throw conflict
     if (stored === undefined) checkKeySettings(name, settings, entry)
@@ -106,11 +106,22 @@ export class Creation {
     // The first tick begins the partition's log.
     await Promise.all(topics.map(async (topic) => (await this.#logs.replicas.open(topic, entry)).tick()))
     const isOpen = () => topics.every((topic) => this.#logs.partition(topic)?.stored.chain.held.term !== 0)
-    if (await this.#logs.waits.until(isOpen, limits.confirmTimeoutMs, firstLookMs)) return
+    if (await this.#until(topics, isOpen, limits.confirmTimeoutMs)) return
     const { name } = entry
     throw this.#logs.isClosed
       ? closedError()
       : new GrapevineError('StorageFailed', `log ${name} could not be written to disk`, { path: name })
+  }
+
+  /** Applications declare their queues one after another, so no step may wait for a timer. */
+  async #until(topics: readonly TopicName[], isDone: () => boolean, timeoutMs: number): Promise<boolean> {
+    const changes = new Wakeup()
+    const offs = topics.slice(-1).map((topic) => this.#logs.onChange(topic, () => changes.wake()))
+    try {
+      return await this.#logs.waits.until(isDone, timeoutMs, changes)
+    } finally {
+      for (const off of offs) off()
+    }
   }
 
   /** Asks the voters of new partitions to open their replicas, which they can do once they know the log. */
@@ -127,7 +138,7 @@ export class Creation {
         waiting = waiting.filter((topic) => !this.#hasEnoughVoters(topic))
         return waiting.length < before
       }
-      await this.#logs.waits.until(hasProgress, limits.logLeaseMs, firstLookMs)
+      await this.#until(waiting, hasProgress, limits.logLeaseMs)
       if (waiting.length > 1) await sleep(this.#logs.clock, limits.logTellMs)
     }
   }
@@ -139,7 +150,7 @@ export class Creation {
   openIfFounder(entry: LogEntry): void {
     for (const topic of topicsOf(entry))
       if (founderOf(entry, topic) === this.#logs.me && !this.#logs.replicas.wasShed(topic))
-        this.#logs.clock.tasks.run('open a replica', this.#logs.replicas.open(topic), operatingErrors)
+        this.#logs.replicas.openInBackground(topic)
   }
 
   #hasEnoughVoters(topic: TopicName): boolean {

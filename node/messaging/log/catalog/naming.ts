@@ -39,8 +39,7 @@ export class Naming {
 
   /** Finds the log with this name, or claims the name for a new log. Rejects with `NoMajority` or `NoLog`. */
   async claim(name: TopicName, settings: LogSettings): Promise<Named> {
-    const { entries, waits, me, registryFetched } = this.#options
-    if (entries.find(name) === undefined) await registryFetched()
+    const { entries, waits, me } = this.#options
     // Look for the log in the registry before claiming the name. A stored log may have no claim, so our claim could
     // succeed although the log exists.
     await this.#fetch(name)

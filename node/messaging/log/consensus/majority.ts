@@ -12,7 +12,10 @@ export function reachedByMajority(voters: readonly ReplicaId[], reached: (voter:
   let highest = 0
   for (const voter of voters) {
     const seq = reached(voter)
-    if (seq > highest && isMajority(voters, (other) => reached(other) >= seq)) highest = seq
+    if (seq <= highest) continue
+    let count = 0
+    for (const other of voters) if (reached(other) >= seq) count++
+    if (2 * count > voters.length) highest = seq
   }
   return highest
 }

@@ -6,9 +6,8 @@
  * replicas. This file does no I/O. If a chosen voter fails, the others get the batch within `gatherMs`.
  */
 import { limits } from '../../../base/limits.ts'
-import type { PeerId } from '../../../base/types.ts'
 import type { Opening } from './opening.ts'
-import { peerOf, type ReplicaId } from './replica-id.ts'
+import type { ReplicaId } from './replica-id.ts'
 
 export class QuickVoters {
   /** The voters other than the leader. */
@@ -29,22 +28,16 @@ export class QuickVoters {
     this.#needed = Math.floor(voters.length / 2) + 1 - (voters.length - this.#voters.length)
   }
 
-  /** The peer ids of all voters except the leader. */
-  get peers(): readonly PeerId[] {
-    return this.#voters.map(peerOf)
-  }
-
-  /** Returns the peers that receive this batch immediately, or undefined if all replicas do. */
+  /** Returns the voters that receive this batch immediately, or undefined if all replicas do. */
   choose(
     seq: number,
     isUrgent: boolean,
     now: number,
     gatherMs: number = limits.pushGatherMs,
-  ): ReadonlySet<PeerId> | undefined {
+  ): readonly ReplicaId[] | undefined {
     // Once in each `gatherMs`, all replicas get a batch at once, which shows the fastest voters.
     const isClose = Math.abs(now - this.#sentAt) < gatherMs
-    if (isClose && !isUrgent && this.#quick.length >= this.#needed)
-      return new Set(this.#quick.slice(0, this.#needed).map(peerOf))
+    if (isClose && !isUrgent && this.#quick.length >= this.#needed) return this.#quick.slice(0, this.#needed)
     this.#before = this.#last
     this.#last = seq
     this.#sentAt = now

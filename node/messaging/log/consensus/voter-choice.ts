@@ -90,7 +90,7 @@ export class VoterChoice {
    * Returns the witnesses. A sole voter commits a batch only when a witness has the batch too. Returns undefined if the
    * voter may commit alone.
    */
-  witnesses(replicas: number): readonly ReplicaId[] | undefined {
+  witnesses(replicas: () => number): readonly ReplicaId[] | undefined {
     const { remotes, secondDisk } = this.#options
     const inOtherZones = this.#inOtherZones(replicas)
     if (!secondDisk.needsOthers) return inOtherZones
@@ -99,10 +99,10 @@ export class VoterChoice {
   }
 
   /** With three or more zones, each batch must survive the loss of the voter's zone. */
-  #inOtherZones(replicas: number): readonly ReplicaId[] | undefined {
+  #inOtherZones(replicas: () => number): readonly ReplicaId[] | undefined {
     const { members, me, remotes } = this.#options
     const own = members.zoneOf(peerOf(me()))
-    if (replicas === 1 || own === undefined) return undefined
+    if (own === undefined || replicas() === 1) return undefined
     const staying = members.known().filter(({ peer, hasDisk }) => hasDisk && members.departureOf(peer) === undefined)
     if (new Set([own, ...staying.map(({ peer }) => members.zoneOf(peer) ?? own)]).size < 3) return undefined
     const connected = (remotes()?.candidates() ?? []).map(({ replica }) => replica)

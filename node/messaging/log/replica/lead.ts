@@ -10,11 +10,11 @@
 import type { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
+import { atEndOfTurn, stages } from '../../../base/turn.ts'
 import type { PeerId } from '../../../base/types.ts'
 import type { BlockHeader } from '../../../base/wire/block.ts'
 import { BodyBuilder, type RecordInput, recordSize } from '../../../base/wire/body.ts'
 import type { Batch } from '../../../base/wire/head.ts'
-import type { Recipients } from '../../../network/sync/broadcast.ts'
 import type { FeedWriter } from '../../../storage/feed/writer.ts'
 import { isMajority, reachedByMajority } from '../consensus/majority.ts'
 import type { Opening } from '../consensus/opening.ts'
@@ -36,6 +36,7 @@ import type { Register, RegisterChange } from '../state/registers.ts'
 import { describeBlock, type StoredChain } from '../state/stored-chain.ts'
 import { writerEpochIn, writerEpochRegister } from '../state/writer-epoch.ts'
 import type { AppendOutcome, RegisterRequest } from '../transport/message.ts'
+import type { Recipients } from '../transport/pushes.ts'
 import type { PartitionOptions } from './partition.ts'
 import { TurnOrder } from './turn-order.ts'
 
@@ -47,9 +48,9 @@ export interface LeadOptions extends Pick<PartitionOptions, 'stamp' | 'announce'
   readonly isRecreated: boolean
   /** True if nobody reads from the followers, so that commits and removals can wait for the next batch. */
   readonly tellsLate: boolean
-  readonly clock: Pick<Clock, 'after' | 'now' | 'isSaturated'>
+  readonly clock: Clock
   /** Sends a batch to the other replicas. This is called before the leader writes the batch to its own disk. */
-  send(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
+  send(batch: Batch, recipients: Recipients): ReadonlySet<PeerId>
   write(batch: Batch): Promise<void>
   /** Called when a batch could not be written to disk. The replica then steps down. */
   onFailed(error: unknown): void
@@ -110,18 +111,16 @@ export class Lead {
   /** For each peer's appender, the number up to which this leader has received its records without a gap. */
   readonly #received = new Map<string, number>()
   #quickVoters: QuickVoters | undefined
+  /** The other voters, and the other replicas that have acknowledged a batch. */
+  #followers: readonly ReplicaId[] = []
   #sealed = 0
-  /**
-   * The number of bytes sent since the leader last asked the replicas for an immediate confirmation. The leader uses
-   * those confirmations for flow control.
-   */
-  #unaskedBytes = 0
   #committed = 0
   /** The commit position that the leader announced to the replicas in its latest batch. */
   #announced: Position | undefined
   /** How far retention and compaction had been committed when the leader sealed its latest batch. */
   #announcedRemoval = nothingRemoved
   #writing: Promise<void> | undefined
+  #awaitsTurn = false
   #announceTimer: Timer | undefined
   #tellsLate: boolean
   #hasUnsealedRemoval = false
@@ -179,6 +178,7 @@ export class Lead {
     this.#writer = writer
     this.#held = new Map()
     this.#quickVoters = new QuickVoters(opening)
+    this.#followers = opening.voters.filter((voter) => voter !== opening.leader)
     // The opening commits the batches that are already sealed. The queued batches follow the opening.
     this.#confirming = this.#confirming.map(({ seq, act }) => ({ seq: 1 + Math.max(0, seq - this.#sealed), act }))
     this.#sealed = 0
@@ -397,7 +397,7 @@ export class Lead {
       return
     }
     const batch = this.#batchFor(value.length)
-    const change = registers.set(name, value)
+    const change = registers.set(name, new Uint8Array(value))
     batch.changes.push(change)
     batch.bytes += value.length
     this.#queuedBytes += value.length
@@ -449,10 +449,13 @@ export class Lead {
   /** Call this when a replica that does not vote has deleted its copy. */
   forget(replica: ReplicaId): void {
     this.#held.delete(replica)
+    if (!this.#opening?.voters.includes(replica)) this.#followers = this.#followers.filter((each) => each !== replica)
   }
 
   onHeld(replica: ReplicaId, seq: number): void {
     if (seq <= this.heldBy(replica)) return
+    const isNew = !this.#held.has(replica) && replica !== this.#opening?.leader && !this.#followers.includes(replica)
+    if (isNew) this.#followers = this.#followers.concat(replica)
     this.#held.set(replica, seq)
     this.#quickVoters?.onHeld(replica, seq)
     this.advanceCommit()
@@ -528,13 +531,22 @@ export class Lead {
     // may resend those records, so hold back all responses until a witness has the first batch.
     if (this.#committed <= 1 && this.#witnessedSeq() === 0) return
     const { committedEnd } = this.#options.stored.chain
+    if ((this.#answers[0]?.end ?? Number.POSITIVE_INFINITY) <= committedEnd && !this.#sendAnswers(committedEnd)) return
+    if (!this.#confirming.some(({ seq }) => seq <= this.#committed)) return
+    const confirmed = this.#confirming.filter(({ seq }) => seq <= this.#committed)
+    this.#confirming = this.#confirming.filter(({ seq }) => seq > this.#committed)
+    for (const { act } of confirmed) act()
+  }
+
+  /** Returns false if an assertion has failed. */
+  #sendAnswers(committedEnd: number): boolean {
     const due = new Map<OnOutcomes, AppendOutcome[]>()
     let count = 0
     for (const { end, outcome, onOutcomes } of this.#answers) {
       if (end > committedEnd) break
       const named = 'offset' in outcome ? outcome.offset : 'conflict' in outcome ? outcome.conflict : null
       const isCommitted = named === null || named < committedEnd
-      if (!this.#options.invariants.check(isCommitted, 'election 8: an answer names a committed record')) return
+      if (!this.#options.invariants.check(isCommitted, 'election 8: an answer names a committed record')) return false
       count++
       const outcomes = due.get(onOutcomes)
       if (outcomes === undefined) due.set(onOutcomes, [outcome])
@@ -542,10 +554,7 @@ export class Lead {
     }
     if (count > 0) this.#answers = this.#answers.slice(count)
     for (const [onOutcomes, outcomes] of due) onOutcomes(outcomes)
-    const confirmed = this.#confirming.filter(({ seq }) => seq <= this.#committed)
-    if (confirmed.length === 0) return
-    this.#confirming = this.#confirming.filter(({ seq }) => seq > this.#committed)
-    for (const { act } of confirmed) act()
+    return true
   }
 
   /**
@@ -582,9 +591,30 @@ export class Lead {
     return announced?.term !== chain.committed.term || chain.endOf(announced) < chain.committedEnd
   }
 
+  /** Everything that arrives in one turn of the event loop shares a batch. */
   #run(): void {
-    if (this.#writing !== undefined || this.#isPaused || this.#isOver) return
-    if (this.#isNextDue()) this.#writing = this.#write()
+    if (this.#awaitsTurn || !this.#mayWrite()) return
+    this.#awaitsTurn = true
+    atEndOfTurn(this.#options.clock, stages.seal, this.#onTurnEnd)
+  }
+
+  readonly #onTurnEnd = (): void => {
+    this.#awaitsTurn = false
+    if (this.#mayWrite()) this.#writing = this.#writeNext().then(this.#onWritten, this.#onWriteFailed)
+  }
+
+  #mayWrite(): boolean {
+    return this.#writing === undefined && !this.#isPaused && !this.#isOver && this.#isNextDue()
+  }
+
+  readonly #onWritten = (): void => {
+    this.#writing = undefined
+    this.#run()
+  }
+
+  readonly #onWriteFailed = (error: unknown): void => {
+    this.#writing = undefined
+    if (!this.#isOver) this.#options.onFailed(error)
   }
 
   /**
@@ -602,17 +632,6 @@ export class Lead {
     return false
   }
 
-  async #write(): Promise<void> {
-    // Yield once, so that records appended by the same synchronous code share a batch.
-    await null
-    try {
-      while (!this.#isOver && !this.#isPaused && this.#isNextDue()) await this.#writeNext()
-    } catch (error) {
-      if (!this.#isOver) this.#options.onFailed(error)
-    }
-    this.#writing = undefined
-  }
-
   async #writeNext(): Promise<void> {
     const { stored, send, write, announce, stamp } = this.#options
     const isFirst = this.#sealed === 0
@@ -626,14 +645,15 @@ export class Lead {
       removal: stored.contents.newestRemoval,
       runs: next.runs,
       changes: next.changes,
-      ...(isFirst && { opening }),
-      ...(hasBlocks && { hasBlocks }),
+      opening: isFirst ? opening : undefined,
+      hasBlocks,
     }
     const record = { value: encodeNotes(notes) }
     next.body.add(record, recordSize(record))
     const writer = this.#writer as FeedWriter
-    // The producer of a block has chosen whether to compress it.
-    const batch = next.body.use((raw) => writer.seal(raw, next.count + 1, stamp(), { compresses: !hasBlocks }))
+    // The producer of a block has chosen whether to compress it. On a saturated peer, deflate would limit the rate.
+    const compresses = !hasBlocks && this.#options.clock.isSaturated?.() !== true
+    const batch = next.body.use((raw) => writer.seal(raw, next.count + 1, stamp(), { compresses }))
     this.#sealed++
     const spans = next.blocks.reduce((sum, { header }) => sum + (header.marker === undefined ? header.span : 0), 0)
     if (hasBlocks ? spans > 0 : next.count > 0)
@@ -647,21 +667,9 @@ export class Lead {
     this.#announcedRemoval = stored.contents.removal
     const keys = stored.hasKeyIndex && next.keys.some((key) => key !== undefined) ? next.keys : undefined
     stored.cacheOwnBatch(batch, { notes, keys, blocks: hasBlocks ? next.blocks : undefined })
-    const sent = send(batch, this.#isPatient(batch), this.#recipients(batch, next))
+    const sent = send(batch, this.#recipients(batch, next))
     await write(batch)
     announce(batch, sent)
-  }
-
-  /**
-   * Whether the replicas may delay their `stored` message for this batch. That message confirms receipt, and the leader
-   * uses it only for flow control. One prompt confirmation per `limits.gatherAskBytes` bytes is enough. Commits are not
-   * delayed, because replicas acknowledge batches for a commit with a different message, `held`.
-   */
-  #isPatient({ body }: Batch): boolean {
-    this.#unaskedBytes += body.length
-    if (this.#unaskedBytes < limits.gatherAskBytes) return true
-    this.#unaskedBytes = 0
-    return false
   }
 
   /**
@@ -674,8 +682,9 @@ export class Lead {
     const isLazy = this.#tellsLate && clock.isSaturated?.() === true
     const isNews = !isLazy && (count === 0 || changes.length > 0)
     const isUrgent = isNews || body.length >= limits.gatherBytesMax || this.standbys.length > 0
-    const [voters, gatherMs] = [this.#quickVoters as QuickVoters, isLazy ? limits.queueGatherMs : limits.pushGatherMs]
-    return { first: voters.choose(head.fields.seq, isUrgent, clock.now(), gatherMs), sure: voters.peers, gatherMs }
+    const gatherMs = isLazy ? limits.queueGatherMs : limits.pushGatherMs
+    const first = this.#quickVoters?.choose(head.fields.seq, isUrgent, clock.now(), gatherMs)
+    return { all: this.#followers, first, gatherMs }
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { limits } from '../../../base/limits.ts'
 import { awaitedElsewhere } from '../../../base/tasks.ts'
+import type { Batch } from '../../../base/wire/head.ts'
 import type { Opening } from '../consensus/opening.ts'
 import { isLater } from '../consensus/position.ts'
 import type { Base } from '../snapshot/base.ts'
@@ -49,7 +50,7 @@ export class Loader {
     const base = await this.bases.load()
     this.stored = await this.#checkpoints.open(() => this.#storedFrom(base))
     // Listen only now, because a batch that arrived earlier would have started a read of the whole log.
-    this.#off = this.#options.log.onChange(() => this.#readInBackground())
+    this.#off = this.#options.log.onChange((appended) => this.#onChange(appended))
     await this.read()
   }
 
@@ -83,6 +84,23 @@ export class Loader {
     this.#readInBackground()
   }
 
+  /** Batches that simply continue the log are applied from memory. */
+  #onChange(appended: readonly Batch[] | undefined): void {
+    const isIdle = this.#reading === undefined && !this.#isStale && !this.#isClosed
+    if (!isIdle || appended === undefined || !this.stored.addNext(appended)) this.#readInBackground()
+    else
+      try {
+        this.#events.onStored()
+      } catch (error) {
+        this.#events.onFailed(error)
+      }
+  }
+
+  /** Undefined unless a `read` is running. */
+  get reading(): Promise<void> | undefined {
+    return this.#reading
+  }
+
   /** Starts `read` without waiting for it. If it fails, it is not retried until the stored log changes again. */
   #readInBackground(): void {
     this.read().catch(this.#events.onFailed)
@@ -94,20 +112,26 @@ export class Loader {
    */
   read(): Promise<void> {
     this.#isStale = true
-    this.#reading ??= this.#readAll().finally(() => {
-      this.#reading = undefined
-    })
-    return this.#reading
+    if (!this.#isClosed) this.#reading ??= this.#readAll()
+    return this.#reading ?? Promise.resolve()
   }
 
   async #readAll(): Promise<void> {
-    while (this.#isStale && !this.#isClosed) {
-      this.#isStale = false
-      await this.stored.read()
-      const { chain } = this.stored
-      const recovery = chain.voidedBy(chain.committed)
-      if (recovery === undefined) this.#events.onStored()
-      else await this.#rewind(recovery)
+    try {
+      while (this.#isStale && !this.#isClosed) {
+        this.#isStale = false
+        await this.stored.read()
+        const { chain } = this.stored
+        const recovery = chain.voidedBy(chain.committed)
+        if (recovery === undefined) this.#events.onStored()
+        else await this.#rewind(recovery)
+      }
+    } catch (error) {
+      this.#isStale = true
+      throw error
+    } finally {
+      // Cleared together with the last check, or a batch that arrives in between would not be read.
+      this.#reading = undefined
     }
   }
 

@@ -9,10 +9,9 @@ import { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Clock, Random } from '../../../base/ports.ts'
 import { diskErrors, expecting } from '../../../base/tasks.ts'
-import type { PeerId, TopicName } from '../../../base/types.ts'
+import type { FeedId, PeerId, TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { SigningKey } from '../../../base/wire/key.ts'
-import type { Recipients } from '../../../network/sync/broadcast.ts'
 import { FeedWriter } from '../../../storage/feed/writer.ts'
 import { Campaign, type Promised, termsPerRecovery } from '../consensus/campaign.ts'
 import { isMajority } from '../consensus/majority.ts'
@@ -28,15 +27,17 @@ import type { Finished } from '../snapshot/base-move.ts'
 import type { BaseFiles } from '../snapshot/stored-base.ts'
 import { nothingRemoved, removesMore } from '../state/batch-notes.ts'
 import { partOfRecords } from '../state/block-part.ts'
-import { type LogPart, partsOf } from '../state/log-part.ts'
+import { type LogPart, partOf, partsOf } from '../state/log-part.ts'
 import type { Register } from '../state/registers.ts'
 import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage, RegisterRequest } from '../transport/message.ts'
+import type { Recipients } from '../transport/pushes.ts'
 import type { ReplicaCopy } from '../transport/views.ts'
 import { Admission, type Blockage } from './admission.ts'
 import { Lead } from './lead.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { Loader } from './loader.ts'
+import { RecentBatches } from './recent-batches.ts'
 import type { Ticket } from './turn-order.ts'
 
 export type { Promised }
@@ -80,6 +81,7 @@ export interface PartitionOptions {
   isLeaving(replica: ReplicaId): boolean
   /** Whether the replica's peer is below its disk's watermark. */
   isLowOnDisk(replica: ReplicaId): boolean
+  isAnyLowOnDisk?(): boolean
   /** Set for the logs of consumer groups, transactions and schemas, which go on while disk space is short. */
   readonly isInternal?: boolean
   /**
@@ -98,11 +100,11 @@ export interface PartitionOptions {
   mayTransfer(isPreferred: boolean): boolean
   /** Whether the partition's placement names the replica as the leader. */
   isPreferred(replica: ReplicaId): boolean
-  /**
-   * Sends a batch to the peers that store the partition, and returns the peers that it was sent to. The leader calls
-   * this before it writes the batch to its own disk. See `Sync.sendToCarriers` for the arguments.
-   */
-  sendBatch(batch: Batch, isPatient: boolean, recipients: Recipients): ReadonlySet<PeerId>
+  /** Sends a batch to the followers before the leader writes it, and returns the peers that it was sent to. */
+  sendBatch(batch: Batch, recipients: Recipients): ReadonlySet<PeerId>
+  /** Called on the leader when a follower has acknowledged the feed up to batch `seq`. */
+  onHeld?(follower: ReplicaId, feed: FeedId, seq: number): void
+  /** Offers a stored batch to the other peers that store the partition. */
   announce(batch: Batch, sent: ReadonlySet<PeerId>): void
   /** Starts fetching missing batches from other replicas. */
   fetch(): void
@@ -129,6 +131,8 @@ export class Partition implements Replica {
   #admission = new Admission()
 
   #lead: Lead | undefined
+  /** Set on the leader of a queue. */
+  #recent: RecentBatches | undefined
   /** The latest term whose leader is known to have stepped down. */
   #resignedTerm = 0
   #lastTime = 0
@@ -161,6 +165,7 @@ export class Partition implements Replica {
   }
 
   async open(): Promise<void> {
+    this.#cacheIfRead()
     await this.#loader.open()
     if (this.#campaign.noteDamage()) await this.#campaign.savePromise()
     this.#campaign.reportHeld()
@@ -268,7 +273,7 @@ export class Partition implements Replica {
   /** A leader that alone is low on disk holds the publishers back until another voter has taken over. */
   get #blockage(): Blockage | undefined {
     const { me, isLowOnDisk, isInternal } = this.#options
-    if (isInternal) return this.#backlog.blockage
+    if (isInternal || this.#options.isAnyLowOnDisk?.() === false) return this.#backlog.blockage
     return this.lacksDisks ? 'disk' : (this.#backlog.blockage ?? (isLowOnDisk(me) ? 'hold' : undefined))
   }
 
@@ -408,6 +413,7 @@ export class Partition implements Replica {
     const found = await this.batchAt(offset)
     // A new base snapshot may have replaced the batch, and dropped the aborted transactions in it.
     if (chain.base !== base) return this.read(offset, end)
+    if (found !== undefined && !this.stored.hasBlocks) return partOf(found.batch, found.offset)
     const isHidden = producers.isHidden.bind(producers)
     return found && partsOf(found.batch, { offset: found.offset, from: offset }, isHidden).next().value
   }
@@ -417,7 +423,9 @@ export class Partition implements Replica {
     const place = this.stored.chain.find(offset)
     const isCommitted = place === undefined || !isLater(place.position, this.stored.chain.committed)
     if (!this.invariants.check(isCommitted, 'election 7: only committed records are visible')) return undefined
-    const batch = place && (await this.#options.log.read(place.feed, place.position.seq))
+    if (place === undefined) return undefined
+    const { feed, position } = place
+    const batch = this.#recent?.take(feed, position.seq) ?? (await this.#options.log.read(feed, position.seq))
     return batch && { batch, offset: place.offset }
   }
 
@@ -496,6 +504,7 @@ export class Partition implements Replica {
     const { clock, log, retention } = this.#options
     if (clock.now() - this.#retainedAt < limits.logRetainMs) return
     this.#retainedAt = clock.now()
+    this.#recent?.tidy()
     const { rule: asked, now } = retention()
     const rule =
       asked.compact || this.#options.finishedIn
@@ -532,6 +541,14 @@ export class Partition implements Replica {
     return hasRoom && (opening?.voters.length !== 1 || !this.#options.needsTwoOthers?.())
   }
 
+  /** Only the leader of a queue reads its batches. */
+  #cacheIfRead(): void {
+    const { log, finishedIn } = this.#options
+    if (finishedIn === undefined) return
+    log.cachedBytesMin = this.isLeading ? limits.queueRecentBatchBytes : Number.POSITIVE_INFINITY
+    this.#recent = this.isLeading ? new RecentBatches() : undefined
+  }
+
   #electors(): ReplicaId[] {
     const { chain } = this.stored
     const { voters = [], before = [] } = chain.opening(chain.held.term) ?? {}
@@ -560,7 +577,7 @@ export class Partition implements Replica {
     if (led !== undefined && chain.held.term > led) this.#stepDown()
     // Acknowledge the stored batches before doing anything else, because the leader is waiting for that.
     this.#campaign.reportHeld()
-    if (this.stored.commit()) this.#options.onChange()
+    if (this.stored.commit() || (this.isLeading && chain.held.seq === 1)) this.#options.onChange()
     this.#campaign.openFeed()
   }
 
@@ -568,6 +585,8 @@ export class Partition implements Replica {
     const lead = this.#lead
     if (lead?.opening?.term !== held.term) return
     if (held.seq === 0 && !this.electors.includes(from)) lead.forget(from)
+    const feed = from === this.#options.me ? undefined : this.stored.chain.feed(held.term)
+    if (feed !== undefined) this.#options.onHeld?.(from, feed, held.seq)
     lead.onHeld(from, held.seq)
     // An unsure replica may have lost data, so its vote is restricted. Once it has our whole log, we send `level` to
     // lift the restriction. See docs/internals/logs.md, "Electing a leader", rule 10.
@@ -584,6 +603,7 @@ export class Partition implements Replica {
       this.stored.addUncommitted()
       this.#lead = this.#newLead()
       this.#admission = new Admission()
+      this.#cacheIfRead()
     }
     const writer = new FeedWriter(key, topic, this.#stamp().time, random.bytes(8))
     this.#lead.open({ ...opening, term, leader: me }, writer)
@@ -601,8 +621,10 @@ export class Partition implements Replica {
       stamp: () => this.#stamp(),
       send: sendBatch,
       write: async (batch) => {
+        if (batch.head.fields.count > 1 && batch.body.length < log.cachedBytesMin) this.#recent?.add(batch)
         await log.append([batch])
-        await this.#loader.read()
+        const { reading } = this.#loader
+        if (reading !== undefined) await reading
       },
       onFailed: (error) => {
         this.#stepDown()
@@ -628,6 +650,7 @@ export class Partition implements Replica {
     const lead = this.#lead
     if (lead === undefined) return
     this.#lead = undefined
+    this.#cacheIfRead()
     this.#campaign.silentSince = undefined
     lead.end()
     const { me, send, onChange } = this.#options

@@ -4,13 +4,15 @@ import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import { awaitedElsewhere, diskErrors, expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
-import type { Batch } from '../../../base/wire/head.ts'
+import type { Batch, SignedHead } from '../../../base/wire/head.ts'
+import { isLogTopic } from '../../../base/wire/topic.ts'
 import { paceOf } from '../../../cluster/registry/log-cleaning.ts'
+import { checkPushed } from '../../../network/sync/broadcast.ts'
 import type { Need } from '../../../storage/store/space.ts'
 import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { AgeClock } from '../../topic/age-clock.ts'
 import { appendAgain, recordsFrom, type Salvaged } from '../access/salvage.ts'
-import { founderOf, isInternal, type LogEntry, partitionOf } from '../catalog/entries.ts'
+import { founderOf, isInternal, type LogEntry, partitionOf, topicsOf } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import {
   baseFilesOf,
@@ -26,6 +28,7 @@ import type { LogsOptions } from '../options.ts'
 import type { ReplicatedLogs } from '../replicated-logs.ts'
 import type { PartitionView } from '../transport/views.ts'
 import type { Waits } from '../waits.ts'
+import { EarlyBatches } from './early-batches.ts'
 import { Pacing } from './pacing.ts'
 import { Partition } from './partition.ts'
 
@@ -40,6 +43,7 @@ export class Replicas {
   readonly partitions = new Map<TopicName, Partition>()
   readonly pacing = new Pacing()
   readonly #opening = new Map<TopicName, Promise<Partition>>()
+  readonly #early = new EarlyBatches()
   readonly #fetching = new Set<TopicName>()
   /** The partitions whose replica was deleted after a move. Each promise settles when the deletion is over. */
   readonly #shed = new Map<TopicName, Promise<void> | undefined>()
@@ -63,8 +67,7 @@ export class Replicas {
     const { state } = this.#options.store
     for await (const topic of shedPartitions(state)) this.#shed.set(topic, undefined)
     for await (const topic of savedPartitions(state))
-      if (this.#logs.entries.ofTopic(topic) !== undefined && !this.#shed.has(topic))
-        this.#logs.clock.tasks.run('open a replica', this.open(topic), operatingErrors)
+      if (this.#logs.entries.ofTopic(topic) !== undefined && !this.#shed.has(topic)) this.openInBackground(topic)
   }
 
   /**
@@ -77,6 +80,25 @@ export class Replicas {
     const opening = this.#opening.get(topic) ?? this.#open(topic, known)
     this.#opening.set(topic, opening)
     return opening.finally(() => this.#opening.delete(topic))
+  }
+
+  /** Handles a batch from the leader. Only voters get an opening, so it creates the replica. Throws `WireError`. */
+  onBatch(leader: PeerId, head: SignedHead, body: Uint8Array | undefined): void {
+    const { topic } = head.fields
+    checkPushed(leader, head, body)
+    const isEarly = !this.partitions.has(topic) && !this.#shed.has(topic) && isLogTopic(topic)
+    if (!isEarly || body === undefined || !this.#early.add({ head, body }))
+      this.#options.sync.onLeaderBatch(leader, head, body)
+    else if (this.#logs.entries.ofTopic(topic) !== undefined) this.openInBackground(topic)
+  }
+
+  /** Opens the replicas whose first batches have arrived before the log's registry entry. */
+  onEntry(entry: LogEntry): void {
+    for (const topic of topicsOf(entry)) if (this.#early.has(topic)) this.openInBackground(topic)
+  }
+
+  openInBackground(topic: TopicName): void {
+    this.#logs.clock.tasks.run('open a replica', this.open(topic), operatingErrors)
   }
 
   async opened(): Promise<void> {
@@ -260,15 +282,17 @@ export class Replicas {
       isPreferred: (replica) => this.#logs.placements.peersOf(topic)?.[0] === peerOf(replica),
       isLeaving: (replica) => this.#options.members.departureOf(peerOf(replica)) !== undefined,
       isLowOnDisk: (replica) => this.#options.members.isLowOnDisk(peerOf(replica)),
+      isAnyLowOnDisk: this.#isAnyLowOnDisk,
       isInternal: isInternal(entry),
       ranked: (replicas) => {
         const peers = presence.ranked(topic, replicas.map(peerOf))
         return replicas.toSorted((a, b) => peers.indexOf(peerOf(a)) - peers.indexOf(peerOf(b)))
       },
       desiredVoters: (voters) => this.desiredVoters(topic, voters),
-      witnesses: () => this.#voterChoice.witnesses(this.#logs.copies.wanted(topic)),
+      witnesses: () => this.#voterChoice.witnesses(() => this.#logs.copies.wanted(topic)),
       needsTwoOthers: this.#needsTwoOthers,
-      sendBatch: (...sending) => sync.sendToCarriers(...sending),
+      sendBatch: (batch, recipients) => this.#logs.remotes?.push(batch, recipients) ?? new Set(),
+      onHeld: (follower, feed, seq) => this.#logs.remotes?.onHeld(follower, feed, seq),
       announce: (batch, sent) => sync.announce(batch, sent),
       fetch: () => this.#fetch(topic),
       copiesFetched: () => this.#copiesFetched(log),
@@ -286,6 +310,7 @@ export class Replicas {
       throw new GrapevineError('NoLog', `log ${entry.name} was deleted`, { log: entry.name })
     }
     this.partitions.set(topic, partition)
+    for (const { head, body } of this.#early.take(topic)) sync.onLeaderBatch(head.author, head, body)
     this.#logs.beginTicking()
     this.#logs.changed(topic)
     return partition
@@ -320,6 +345,8 @@ export class Replicas {
     if (entry !== undefined && isInternal(entry)) return 'urgent'
     return partition?.isLeading || (partition?.isVoter && partition.lacksDisks) ? 'needed' : 'bulk'
   }
+
+  readonly #isAnyLowOnDisk = (): boolean => this.#options.members.isAnyLowOnDisk
 
   readonly #needsTwoOthers = (): boolean => {
     const { isNeeded, ownDisks } = this.#options.secondDisk

@@ -7,8 +7,11 @@
  * - changes to registers, which are small named values such as a group's progress
  * - the proof of the leader's election, in its first batch only (see opening.ts)
  */
+
 import { limits } from '../../../base/limits.ts'
+import { buffer } from '../../../base/wire/bytes.ts'
 import { WireError } from '../../../base/wire/error.ts'
+import { memoized } from '../../../base/wire/maps.ts'
 import { MessageReader, MessageWriter } from '../../../base/wire/protobuf.ts'
 import { decodeOpening, encodeOpening, type Opening } from '../consensus/opening.ts'
 import { beginning, type Position } from '../consensus/position.ts'
@@ -73,19 +76,26 @@ export interface BatchNotes {
 /** The runs of a batch of blocks have a field of their own, which also marks the batch as one of blocks. */
 const runFields = { records: 3, blocks: 8 } as const
 
+const bytesOfPublisher = memoized((publisher: string) => new Uint8Array(Buffer.from(publisher, 'hex')))
+
 export function encodeNotes({ term, committed, removal, runs, changes, opening, hasBlocks }: BatchNotes): Uint8Array {
   const runField = hasBlocks ? runFields.blocks : runFields.records
   const out = new MessageWriter().int(1, committed.term).int(2, committed.seq)
   for (const { publisher, first, count, floor } of runs) {
-    const run = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex'))
-    out.bytes(runField, run.int(2, first).int(3, count).int(4, floor).finish())
+    const run = new MessageWriter().bytes(1, bytesOfPublisher(publisher))
+    out.message(runField, run.int(2, first).int(3, count).int(4, floor))
   }
   if (opening !== undefined) out.bytes(4, encodeOpening(opening))
   for (const { name, version, value } of changes)
-    out.bytes(5, new MessageWriter().text(1, name).int(2, version).bytes(3, value).finish())
+    out.message(5, new MessageWriter().text(1, name).int(2, version).bytes(3, value))
   out.int(7, term)
   if (removal !== nothingRemoved) out.bytes(6, encodeRemoval(removal))
   return out.finish()
+}
+
+/** Reads only `hasBlocks`. Throws `WireError`. */
+export function notesHaveBlocks(bytes: Uint8Array): boolean {
+  return new MessageReader(bytes).has(runFields.blocks)
 }
 
 /** Throws `WireError`. */
@@ -93,24 +103,20 @@ export function decodeNotes(bytes: Uint8Array): BatchNotes {
   const m = new MessageReader(bytes)
   const committed = { term: m.int(1), seq: m.int(2) }
   const hasBlocks = m.has(runFields.blocks)
-  const runs = m.all(hasBlocks ? runFields.blocks : runFields.records).map((each) => {
-    const run = new MessageReader(each)
-    const publisher = Buffer.from(run.bytes(1, 8)).toString('hex')
+  const runs = m.map(hasBlocks ? runFields.blocks : runFields.records, (run) => {
+    const publisher = buffer(run.bytes(1, 8)).toString('hex')
     return { publisher, first: run.int(2), count: run.int(3), floor: run.int(4) }
   })
   const records = runs.reduce((sum, { count }) => sum + count, 0)
   if (records >= limits.batchRecordsMax) throw new WireError('the notes of a batch list too many records')
   return {
     term: m.int(7),
-    removal: m.has(6) ? decodeRemoval(m.bytes(6)) : nothingRemoved,
+    removal: m.has(6) ? readRemoval(m.message(6)) : nothingRemoved,
     committed: committed.term === 0 ? beginning : committed,
     runs,
-    changes: m.all(5).map((each) => {
-      const change = new MessageReader(each)
-      return { name: change.text(1), version: change.int(2), value: change.bytes(3) }
-    }),
-    ...(hasBlocks && { hasBlocks }),
-    ...(m.has(4) && { opening: decodeOpening(m.bytes(4)) }),
+    changes: m.map(5, (change) => ({ name: change.text(1), version: change.int(2), value: change.bytes(3) })),
+    hasBlocks,
+    opening: m.has(4) ? decodeOpening(m.bytes(4)) : undefined,
   }
 }
 
@@ -123,7 +129,10 @@ export function encodeRemoval({ start, keylessStart, compacted, isJson, tombston
 
 /** Throws `WireError`. */
 export function decodeRemoval(bytes: Uint8Array): Removal {
-  const m = new MessageReader(bytes)
+  return readRemoval(new MessageReader(bytes))
+}
+
+function readRemoval(m: MessageReader): Removal {
   const tombstones = m.bool(5) && { tombstones: { end: m.int(6), nextEnd: m.int(7), since: m.int(8) } }
   return { start: m.int(1), keylessStart: m.int(2), compacted: m.int(3), isJson: m.bool(4), ...tombstones }
 }

@@ -157,6 +157,7 @@ export class Chain {
    * The opening (first batch) of the newest feed on this replica, even if earlier batches of the log are still missing.
    */
   get newest(): Opening | undefined {
+    if (this.#waiting.length === 0) return this.opening(this.#held.term)
     return this.#waiting.reduce(
       (newest, { opening }) => ((newest?.term ?? 0) > opening.term ? newest : opening),
       this.opening(this.#held.term),

@@ -23,7 +23,7 @@ import { openRecords, type RecordBatch } from '../../../base/wire/record.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { isRemoval } from '../../topic/compaction-scan.ts'
 import { openBatch, recordsOf } from '../../topic/message.ts'
-import { decodeNotes } from './batch-notes.ts'
+import { notesHaveBlocks } from './batch-notes.ts'
 import { partOfRecords } from './block-part.ts'
 
 export type RecordView = Pick<RecordBatch, 'value' | 'key' | 'headers' | 'timeDelta'>
@@ -61,7 +61,7 @@ export function decodeValue(codec: Codec, value: Uint8Array): unknown {
 
 /** Returns the blocks of a batch, or undefined if the batch has ordinary records. */
 export function blocksOf(batch: Batch, records = recordsOf(batch)): Uint8Array[] | undefined {
-  if (records === undefined || !decodeNotes(records.value(records.count - 1)).hasBlocks) return undefined
+  if (records === undefined || !notesHaveBlocks(records.value(records.count - 1))) return undefined
   return Array.from({ length: records.count - 1 }, (_, at) => records.value(at))
 }
 
@@ -101,7 +101,7 @@ export function* partsOf(
 }
 
 /** Returns the records of a batch without blocks. `offset` is the offset of the batch's first record. */
-function partOf(batch: Batch, offset: number): LogPart | undefined {
+export function partOf(batch: Batch, offset: number): LogPart | undefined {
   const records = recordsOf(batch)
   if (records === undefined) return undefined
   const { author, fields } = batch.head

@@ -3,6 +3,8 @@
  * changed by compare-and-set. Each change is committed like a record, but has no offset. This file does no IO.
  */
 
+import { plain } from '../../../base/wire/bytes.ts'
+
 export interface Register {
   /** The version of the last change. All registers of a partition share one increasing version counter. */
   readonly version: number
@@ -34,9 +36,11 @@ export class Registers {
 
   /** Returns the newest value of a register, including uncommitted changes. */
   get(name: string): Register | undefined {
-    const change = this.#changes.findLast((each) => each.name === name)
-    if (change === undefined) return this.#committed.get(name)
-    return change.value.length > 0 ? change : undefined
+    for (let at = this.#changes.length - 1; at >= 0; at--) {
+      const change = this.#changes[at] as RegisterChange
+      if (change.name === name) return change.value.length > 0 ? change : undefined
+    }
+    return this.#committed.get(name)
   }
 
   committed(name: string): Register | undefined {
@@ -61,9 +65,9 @@ export class Registers {
     return changes.sort((a, b) => a.version - b.version)
   }
 
-  /** Adds an uncommitted change and returns it. The caller must write the change into a batch. */
+  /** Adds an uncommitted change and returns it. The caller must write it into a batch, and must not modify `value`. */
   set(name: string, value: Uint8Array): RegisterChange {
-    const change = { name, value: new Uint8Array(value), version: this.#last + 1 }
+    const change = { name, value: plain(value), version: this.#last + 1 }
     this.#changes.push(change)
     return change
   }
@@ -79,8 +83,7 @@ export class Registers {
       if (version <= this.#committedVersion) continue
       this.#committedVersion = version
       this.#committedName = name
-      // Copy the value, because it may share the batch's buffer and would then keep the whole batch in memory.
-      if (value.length > 0) this.#committed.set(name, { version, value: new Uint8Array(value) })
+      if (value.length > 0) this.#committed.set(name, { version, value: withLittleMemory(value) })
       else this.#committed.delete(name)
     }
     if (this.#changes.length > 0)
@@ -95,4 +98,12 @@ export class Registers {
   get #last(): number {
     return this.#changes.at(-1)?.version ?? this.#committedVersion
   }
+}
+
+/** An allocation costs about as much memory as this many bytes of a batch. */
+const spareBytesMax = 1024
+
+/** Copies a value that shares a large buffer, which it would keep in memory. */
+function withLittleMemory(value: Uint8Array): Uint8Array {
+  return value.buffer.byteLength > value.length + spareBytesMax ? new Uint8Array(value) : value
 }

@@ -22,6 +22,7 @@ import { type ContentBatch, Contents, type DescribedBlock } from './contents.ts'
 import { Producers } from './producers.ts'
 import { type RegisterChange, Registers } from './registers.ts'
 import { TimeIndex } from './time-index.ts'
+import { Uncommitted } from './uncommitted.ts'
 
 export type PartitionLog = Pick<
   TopicLog,
@@ -32,6 +33,7 @@ export type PartitionLog = Pick<
   | 'release'
   | 'append'
   | 'onChange'
+  | 'cachedBytesMin'
   | 'bytes'
   | 'bytesFrom'
   | 'startOffset'
@@ -61,7 +63,7 @@ export interface StoredChainOptions {
   base: Base | undefined
 }
 
-interface Uncommitted extends ContentBatch {
+interface UncommittedBatch extends ContentBatch, Position {
   readonly changes: readonly RegisterChange[]
   readonly removal: Removal
   /** The number of offsets in the batch, and the latest time of its records. */
@@ -87,12 +89,13 @@ export class StoredChain {
   readonly #options: StoredChainOptions
   readonly #terms = new Map<FeedId, number>()
   readonly #ignoredFeeds = new Set<FeedId>()
-  readonly #own = new Map<string, Described>()
+  /** The batch that the leader is writing. */
+  #own: { head: Batch['head']; described: Described } | undefined
   /**
-   * The uncommitted batches that change the partition's state, keyed by `term:seq`. A batch is left out if all it does
+   * The uncommitted batches that change the partition's state, by term and number. A batch is left out if all it does
    * is announce a commit.
    */
-  readonly #uncommitted = new Map<string, Uncommitted>()
+  readonly #uncommitted = new Uncommitted<UncommittedBatch>()
   /** The latest commit position that the leader of each term has announced. */
   readonly #announcedCommits = new Map<number, Position>()
 
@@ -247,6 +250,23 @@ export class StoredChain {
     return first
   }
 
+  /** Adds batches that were just stored. Returns false, and needs a `read`, unless all of them continue their feeds. */
+  addNext(batches: readonly Batch[]): boolean {
+    if (this.#lacksRemoved) return false
+    for (const batch of batches) {
+      const term = this.#terms.get(batch.head.feed)
+      const isNext = term !== undefined && batch.head.fields.seq === this.chain.lengthOf(term) + 1
+      if (!isNext || this.#ignoredFeeds.has(batch.head.feed) || !this.#add(batch)) return false
+    }
+    // A repair appends a batch whose successors are stored already.
+    const { feeds } = this.#options.log
+    return batches.every(({ head }) => (feeds.get(head.feed)?.last ?? 0) <= this.#lengthOf(head.feed))
+  }
+
+  #lengthOf(feed: FeedId): number {
+    return this.chain.lengthOf(this.#terms.get(feed) ?? 0)
+  }
+
   /** Adds the batches that were stored since the last call. Call `commit` afterwards. */
   async read(): Promise<void> {
     const { log, breathe } = this.#options
@@ -296,19 +316,19 @@ export class StoredChain {
   }
 
   /**
-   * Caches the notes and record keys of a batch that we have built as the leader. When the batch is later read back
-   * from the store, it need not be decoded.
+   * Caches the notes and record keys of a batch that we have built as the leader. When the batch is stored, it need
+   * not be decoded.
    */
   cacheOwnBatch({ head }: Batch, described: Described): void {
-    this.#own.set(`${head.feed}:${head.fields.seq}`, described)
+    this.#own = { head, described }
   }
 
   /** Adds the next batch of a feed to the chain. Returns false if the batch cannot be part of the log. */
   #add(batch: Batch): boolean {
     const { feed, fields } = batch.head
-    const id = this.#own.size === 0 ? '' : `${feed}:${fields.seq}`
-    const { notes, keys, blocks } = this.#own.get(id) ?? describe(batch, this.hasKeyIndex) ?? {}
-    this.#own.delete(id)
+    const own = this.#own?.head === batch.head ? this.#own.described : undefined
+    if (own !== undefined) this.#own = undefined
+    const { notes, keys, blocks } = own ?? describe(batch, this.hasKeyIndex) ?? {}
     if (notes === undefined || (fields.seq === 1) !== (notes.opening !== undefined)) {
       this.#ignoredFeeds.add(feed)
       return false
@@ -329,7 +349,9 @@ export class StoredChain {
     this.#readBytes += fields.bodyBytes + readCostBytes
     if (fields.seq > 1) {
       if (records > 0 || changes.length > 0 || removesMore(removal, this.contents.removal))
-        this.#uncommitted.set(`${term}:${fields.seq}`, {
+        this.#uncommitted.add({
+          term,
+          seq: fields.seq,
           offset: this.chain.endOf({ term, seq: fields.seq }),
           runs,
           keys,
@@ -360,21 +382,21 @@ export class StoredChain {
       if (chain.has({ term, seq: 1 }) && chain.commit(announced) && term < chain.held.term)
         this.#announcedCommits.delete(term)
     if (chain.committed === before) return false
-    for (const { term, seq } of chain.between(before, chain.committed)) {
-      const batch = this.#uncommitted.get(`${term}:${seq}`)
+    for (const position of chain.between(before, chain.committed)) {
+      const batch = this.#uncommitted.take(position)
       if (batch === undefined) continue
       contents.addBatch(batch)
       if (batch.blocks !== undefined) for (const block of placed(batch.blocks, batch.offset)) this.#commitBlock(block)
       if (batch.span > 0) this.times.add(batch.offset, batch.offset + batch.span, batch.timeMax)
       contents.settleRemoval(batch.removal)
       registers.commit(batch.changes)
-      this.#uncommitted.delete(`${term}:${seq}`)
     }
     contents.settle(chain.committedEnd)
     this.#bytesSinceCheckpoint += this.#readBytes
     this.#readBytes = 0
     if (chain.committed.term > before.term) {
-      this.#forgetVoid()
+      // A later leader has continued the log without the uncommitted batches of earlier terms.
+      this.#uncommitted.dropBefore(chain.committed.term)
       this.#hasDiscarded ||= chain.isDiscarded(before)
     }
     return true
@@ -386,8 +408,8 @@ export class StoredChain {
    */
   addUncommitted(): void {
     const { chain, contents, registers } = this
-    for (const { term, seq } of chain.between(chain.committed, chain.held)) {
-      const batch = this.#uncommitted.get(`${term}:${seq}`)
+    for (const position of chain.between(chain.committed, chain.held)) {
+      const batch = this.#uncommitted.get(position)
       if (batch === undefined) continue
       contents.addBatch(batch)
       for (const block of placed(batch.blocks, batch.offset)) this.addBlock(block)
@@ -434,12 +456,6 @@ export class StoredChain {
     if (marker === 'commit') for (const [key, last] of open) this.contents.addCommittedKey(key, last)
     if (marker === undefined) this.#openKeys.set(producer, open)
     else this.#openKeys.delete(producer)
-  }
-
-  /** Drops the uncommitted batches of earlier terms. A later leader continued the log without them. */
-  #forgetVoid(): void {
-    for (const id of this.#uncommitted.keys())
-      if (Number.parseInt(id, 10) < this.chain.committed.term) this.#uncommitted.delete(id)
   }
 }
 

@@ -41,7 +41,10 @@ export class TimeIndex {
   add(from: number, to: number, timeMax: number): void {
     const last = this.#ranges.at(-1)
     if (last === undefined || this.#batches++ % this.#batchesPerRange === 0) this.#ranges.push({ from, to, timeMax })
-    else Object.assign(last, { to, timeMax: Math.max(last.timeMax, timeMax) })
+    else {
+      last.to = to
+      last.timeMax = Math.max(last.timeMax, timeMax)
+    }
     if (this.#ranges.length > limits.logTimeRangesMax) this.#mergePairs()
   }
 

@@ -1,7 +1,6 @@
 /** Passes each message of `/grapevine/log/1` to the part that handles it. */
 
 import { limits } from '../../../base/limits.ts'
-import { operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
 import { isLogTopic } from '../../../base/wire/topic.ts'
@@ -19,8 +18,7 @@ export function dispatch(logs: ReplicatedLogs, from: ReplicaId, topic: TopicName
   switch (message.type) {
     case 'copy':
       logs.replicas.use(topic, 2 * limits.logShedMs)
-      if (partition === undefined && logs.entries.ofTopic(topic) !== undefined)
-        logs.clock.tasks.run('open a replica', logs.replicas.open(topic), operatingErrors)
+      if (partition === undefined && logs.entries.ofTopic(topic) !== undefined) logs.replicas.openInBackground(topic)
       return
     case 'call':
       logs.calls.onCall(from, topic, message)

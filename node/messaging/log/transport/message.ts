@@ -1,11 +1,15 @@
 /**
  * Protobuf encoding of the messages of `/grapevine/log/1`. Decoders skip unknown fields and ignore unknown messages.
  */
+import { Uint8ArrayList } from 'uint8arraylist'
 import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types.ts'
+import { viewOf } from '../../../base/wire/bytes.ts'
 import { WireError } from '../../../base/wire/error.ts'
+import { openHead, openOwnHead, type SignedHead } from '../../../base/wire/head.ts'
 import { MessageReader, MessageWriter } from '../../../base/wire/protobuf.ts'
 import { readTopic } from '../../../base/wire/topic.ts'
+import type { FrameBytes } from '../../../network/host/link.ts'
 import type { Position } from '../consensus/position.ts'
 import { type ReplicaId, readReplicaId } from '../consensus/replica-id.ts'
 import type { Ticket } from '../replica/turn-order.ts'
@@ -149,7 +153,14 @@ export interface Piece {
   readonly isLast: boolean
 }
 
-export type LogFrame = Beat | Piece | { type: 'message'; partition: TopicName; message: LogMessage }
+/** A leader's new batch. Its head names the partition. Without a body, the follower fetches the batch. */
+interface Pushed {
+  readonly type: 'batch'
+  readonly head: SignedHead
+  readonly body: Uint8Array | undefined
+}
+
+export type LogFrame = Beat | Piece | Pushed | { type: 'message'; partition: TopicName; message: LogMessage }
 
 const kinds = {
   beat: 2,
@@ -175,12 +186,33 @@ const kinds = {
 } as const
 const pieceField = 15
 const topicField = 1
+const batchFields = { head: 23, body: 24 } as const
+
+export function encodeBatchFrame(head: Uint8Array, body?: Uint8Array): FrameBytes {
+  const out = new MessageWriter().bytes(batchFields.head, head)
+  if (body === undefined) return out.finish()
+  if (body.length < limits.joinedBytesMax) return out.bytes(batchFields.body, body).finish()
+  return new Uint8ArrayList(out.startBytes(batchFields.body, body.length).finish(), body)
+}
+
+/** Copies a small batch, because a view would keep the whole buffer of the network in memory. */
+function decodeBatchFrame(frame: MessageReader): Pushed {
+  const given = frame.bytes(batchFields.head)
+  const body = frame.bytes(batchFields.body)
+  if (body.length === 0) return { type: 'batch', head: openHead(given), body: undefined }
+  if (body.length >= limits.joinedBytesMax) return { type: 'batch', head: openHead(given), body }
+  if (given.length > limits.headBytesMax) throw new WireError('a head is too large')
+  const own = Buffer.allocUnsafeSlow(given.length + body.length)
+  own.set(given)
+  own.set(body, given.length)
+  return { type: 'batch', head: openOwnHead(viewOf(own, 0, given.length)), body: viewOf(own, given.length, own.length) }
+}
 
 export function encodePiece({ bytes, isLast }: Piece): Uint8Array {
   return new MessageWriter().bytes(pieceField, new MessageWriter().bytes(1, bytes).bool(2, isLast).finish()).finish()
 }
 
-export function encodeLogFrame(frame: Exclude<LogFrame, Piece>): Uint8Array {
+export function encodeLogFrame(frame: Exclude<LogFrame, Piece | Pushed>): Uint8Array {
   if (frame.type === 'beat') {
     const beat = new MessageWriter().text(1, frame.folder).bool(2, frame.hasDisk)
     if (frame.run !== undefined) beat.int(4, frame.run)
@@ -188,81 +220,80 @@ export function encodeLogFrame(frame: Exclude<LogFrame, Piece>): Uint8Array {
     return new MessageWriter().bytes(kinds.beat, beat.finish()).finish()
   }
   const { partition, message } = frame
-  return new MessageWriter().text(topicField, partition).bytes(kinds[message.type], bodyOf(message)).finish()
+  return new MessageWriter().text(topicField, partition).message(kinds[message.type], bodyOf(message)).finish()
 }
 
-function bodyOf(message: LogMessage): Uint8Array {
+function bodyOf(message: LogMessage): MessageWriter {
   const out = new MessageWriter()
   switch (message.type) {
     case 'claim':
-      return out.int(1, message.term).bool(2, message.isPreVote).finish()
+      return out.int(1, message.term).bool(2, message.isPreVote)
     case 'vote':
       writePosition(out.int(1, message.term).bool(2, message.isPreVote), message.held)
-      return out.bool(5, message.isUnsure).bytes(6, message.signature).finish()
+      return out.bool(5, message.isUnsure).bytes(6, message.signature)
     case 'held':
-      return writePosition(out, message.held).bool(5, message.isUnsure).finish()
+      return writePosition(out, message.held).bool(5, message.isUnsure)
     case 'level':
-      return writePosition(out, message.held).finish()
-    case 'behind':
       return writePosition(out, message.held)
-        .int(5, message.base.term)
-        .int(6, message.base.seq)
-        .int(7, message.piece)
-        .finish()
+    case 'behind':
+      return writePosition(out, message.held).int(5, message.base.term).int(6, message.base.seq).int(7, message.piece)
+
     case 'base':
       writePosition(out, message.base).int(5, message.piece).int(6, message.count)
-      return out.bytes(7, message.bytes).finish()
+      return out.bytes(7, message.bytes)
     case 'ahead':
     case 'over':
     case 'invite':
-      return out.int(1, message.term).finish()
+      return out.int(1, message.term)
     case 'append':
     case 'blocks':
-      return encodeRequest(message.request)
+      return writeRequest(out, message.request)
     case 'call':
       out.int(1, message.id).text(2, message.name).text(3, message.json)
-      return (message.data === undefined ? out : out.bytes(4, message.data)).finish()
+      return message.data === undefined ? out : out.bytes(4, message.data)
     case 'called':
       if (message.json !== undefined) out.text(3, message.json)
       if (message.data !== undefined) out.bytes(4, message.data)
-      return out.int(1, message.id).finish()
+      return out.int(1, message.id)
     case 'appended':
       out.bytes(1, Buffer.from(message.publisher, 'hex'))
-      for (const outcome of message.outcomes) out.bytes(2, encodeOutcome(outcome))
-      return out.finish()
+      for (const outcome of message.outcomes) out.message(2, encodeOutcome(outcome))
+      return out
     case 'register': {
       const { name, expect, value, isNews = false, member } = message.request
       out.int(1, message.id).text(2, name).bytes(4, value).bool(5, isNews)
       if (member !== undefined) out.bytes(6, encodeReport(member))
-      return expect === undefined ? out.finish() : out.int(3, expect + 1).finish()
+      return expect === undefined ? out : out.int(3, expect + 1)
     }
     case 'registered':
       out.int(1, message.id)
       if (message.register !== undefined) out.int(2, message.register.version).bytes(3, message.register.value)
-      return out.finish()
+      return out
     case 'leads':
       out.int(1, message.term)
       if (message.leader !== undefined) out.text(2, message.leader)
       for (const voter of message.missing) out.text(3, voter)
       for (const voter of message.voters) out.text(4, voter)
-      for (const { replica, end } of message.copies)
-        out.bytes(5, new MessageWriter().text(1, replica).int(2, end).finish())
+      for (const { replica, end } of message.copies) out.message(5, new MessageWriter().text(1, replica).int(2, end))
       for (const group of message.groups) out.text(7, group)
       if (message.isOpening) out.bool(8, true)
-      return out.int(6, message.end).finish()
+      return out.int(6, message.end)
     case 'copy':
     case 'ask':
-      return out.finish()
+      return out
     default:
       return message satisfies never
   }
 }
 
-const messageKinds = Object.entries(kinds).filter(([type]) => type !== 'beat')
+const typesByField = new Map<number, LogMessage['type']>(
+  Object.entries(kinds).flatMap(([type, field]) => (type === 'beat' ? [] : [[field, type as LogMessage['type']]])),
+)
 
 /** Returns undefined for a message that this version does not know. Throws `WireError`. */
 export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
   const frame = new MessageReader(bytes)
+  if (frame.has(batchFields.head)) return decodeBatchFrame(frame)
   if (frame.has(kinds.beat)) {
     const beat = new MessageReader(frame.bytes(kinds.beat))
     const folder = beat.text(1)
@@ -279,12 +310,10 @@ export function decodeLogFrame(bytes: Uint8Array): LogFrame | undefined {
     const piece = new MessageReader(frame.bytes(pieceField))
     return { type: 'piece', bytes: piece.bytes(1), isLast: piece.bool(2) }
   }
-  for (const [type, field] of messageKinds) {
-    if (!frame.has(field)) continue
-    const message = decoders[type as LogMessage['type']](new MessageReader(frame.bytes(field)))
-    return { type: 'message', partition: readTopic(frame.text(topicField)), message }
-  }
-  return undefined
+  const type = typesByField.get(frame.last)
+  if (type === undefined) return undefined
+  const message = decoders[type](frame.message(frame.last))
+  return { type: 'message', partition: readTopic(frame.text(topicField)), message }
 }
 
 const decoders: { [T in LogMessage['type']]: (m: MessageReader) => LogMessage } = {
@@ -316,7 +345,7 @@ const decoders: { [T in LogMessage['type']]: (m: MessageReader) => LogMessage } 
     json: m.has(3) ? m.text(3) : undefined,
     data: m.has(4) ? m.bytes(4) : undefined,
   }),
-  appended: (m) => ({ type: 'appended', publisher: readPublisher(m), outcomes: m.all(2).map(decodeOutcome) }),
+  appended: (m) => ({ type: 'appended', publisher: readPublisher(m), outcomes: m.map(2, readOutcome) }),
   register: (m) => ({
     type: 'register',
     id: m.int(1),
@@ -396,21 +425,20 @@ function readPublisher(m: MessageReader): string {
  */
 const [anything, nothing, firstOffset] = [0, 1, 2]
 
-function encodeRequest({ publisher, floor, body, items }: AppendRequest): Uint8Array {
-  const out = new MessageWriter().bytes(1, Buffer.from(publisher, 'hex')).int(2, floor)
+function writeRequest(out: MessageWriter, { publisher, floor, body, items }: AppendRequest): MessageWriter {
+  out.bytes(1, Buffer.from(publisher, 'hex')).int(2, floor)
   for (const { number, expect, together, isForced, turn } of items) {
     const code = expect === undefined ? anything : expect === null ? nothing : expect + firstOffset
     const item = new MessageWriter().int(1, number).int(2, code)
     if (isForced) item.bool(4, true)
     if (turn !== undefined) item.bytes(5, encodeTurn(turn))
-    out.bytes(3, (together === undefined ? item : item.int(3, together)).finish())
+    out.message(3, together === undefined ? item : item.int(3, together))
   }
-  return out.bytes(4, body).finish()
+  return out.bytes(4, body)
 }
 
 function decodeRequest(m: MessageReader): AppendRequest {
-  const items = m.all(3).map((each): AppendItem => {
-    const item = new MessageReader(each)
+  const items = m.map(3, (item): AppendItem => {
     const [number, code] = [item.int(1), item.int(2)]
     const read = code === anything ? { number } : { number, expect: code === nothing ? null : code - firstOffset }
     const grouped = item.has(3) ? { ...read, together: item.int(3) } : read
@@ -433,16 +461,15 @@ function decodeTurn(bytes: Uint8Array): Turn {
 /** Only a peer that sends tickets gets the last refusal. */
 const refusals = [...blockRefusals, 'outdated'] as const
 
-function encodeOutcome(outcome: AppendOutcome): Uint8Array {
+function encodeOutcome(outcome: AppendOutcome): MessageWriter {
   const out = new MessageWriter().int(1, outcome.number)
-  if ('offset' in outcome) return out.int(2, outcome.offset).finish()
-  if ('closure' in outcome) return out.int(9, closures.indexOf(outcome.closure) + 1).finish()
-  if ('refusal' in outcome) return out.int(4, refusals.indexOf(outcome.refusal)).finish()
-  return out.int(3, outcome.conflict === null ? nothing : outcome.conflict + firstOffset).finish()
+  if ('offset' in outcome) return out.int(2, outcome.offset)
+  if ('closure' in outcome) return out.int(9, closures.indexOf(outcome.closure) + 1)
+  if ('refusal' in outcome) return out.int(4, refusals.indexOf(outcome.refusal))
+  return out.int(3, outcome.conflict === null ? nothing : outcome.conflict + firstOffset)
 }
 
-function decodeOutcome(bytes: Uint8Array): AppendOutcome {
-  const m = new MessageReader(bytes)
+function readOutcome(m: MessageReader): AppendOutcome {
   const number = m.int(1)
   if (m.has(9)) return { number, closure: closures[m.int(9) - 1] ?? 'backlog' }
   if (m.has(4)) return { number, refusal: refusals[m.int(4)] ?? 'outdated' }

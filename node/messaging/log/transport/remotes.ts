@@ -7,14 +7,16 @@
 import { crc32 } from 'node:zlib'
 import { limits } from '../../../base/limits.ts'
 import type { Clock } from '../../../base/ports.ts'
-import type { PeerId, TopicName } from '../../../base/types.ts'
+import type { FeedId, PeerId, TopicName } from '../../../base/types.ts'
 import { WireError } from '../../../base/wire/error.ts'
+import type { Batch, SignedHead } from '../../../base/wire/head.ts'
 import { type FrameBytes, type Link, type Links, links } from '../../../network/host/link.ts'
 import { stretchedMs } from '../../../network/host/round-trips.ts'
 import { peerOf, type ReplicaId, replicaIdOf } from '../consensus/replica-id.ts'
 import type { LogsOptions } from '../options.ts'
-import { type Beat, decodeLogFrame, encodeLogFrame, type LogMessage } from './message.ts'
+import { type Beat, decodeLogFrame, encodeBatchFrame, encodeLogFrame, type LogMessage } from './message.ts'
 import { Assembly, Outbox } from './outbox.ts'
+import { Pushes, type Recipients } from './pushes.ts'
 
 export interface RemotesOptions extends Pick<LogsOptions, 'host' | 'roundTrips' | 'onMisbehaved'> {
   folder: string
@@ -23,6 +25,7 @@ export interface RemotesOptions extends Pick<LogsOptions, 'host' | 'roundTrips' 
   /** Whether the last attempt to dial the peer has failed. */
   isUnreachable(peer: PeerId): boolean
   onMessage(from: ReplicaId, partition: TopicName, message: LogMessage): void
+  onBatch(from: PeerId, head: SignedHead, body: Uint8Array | undefined): void
   /** Called when a link to a replica opens, for the first time or after a disconnect. */
   onReachable(replica: ReplicaId): void
 }
@@ -30,6 +33,7 @@ export interface RemotesOptions extends Pick<LogsOptions, 'host' | 'roundTrips' 
 interface Remote {
   link: Link
   outbox: Outbox
+  pushes: Pushes
   assembly: Assembly
   beat: Beat | undefined
   /** Known from the first heartbeat on. */
@@ -66,7 +70,9 @@ export class Remotes {
         onClose: (link, _reason, fault) => {
           if (fault === 'oversize') options.onMisbehaved(link.peer, 'sent an oversized log message')
           const remote = this.#remotes.get(link.peer)
-          if (remote?.link === link) remote.closedAt = this.#clock.now()
+          if (remote?.link !== link) return
+          remote.closedAt = this.#clock.now()
+          remote.pushes.close()
         },
       },
       limits.logLinkRetryMsMax,
@@ -94,6 +100,25 @@ export class Remotes {
     if (queuedTypes.has(message.type) || isLargeCall) remote.outbox.send(frame)
     else remote.link.send(frame)
     return true
+  }
+
+  /** Sends a leader's batch. Returns the peers that have an open link, and therefore get it. */
+  push(batch: Batch, { all, first, gatherMs }: Recipients): Set<PeerId> {
+    const sent = new Set<PeerId>()
+    let whole: FrameBytes | undefined
+    for (const replica of all) {
+      const peer = peerOf(replica)
+      const remote = this.#remotes.get(peer)
+      if (remote === undefined || !remote.link.open || sent.has(peer)) continue
+      whole ??= encodeBatchFrame(batch.head.bytes, batch.body)
+      remote.pushes.push(batch, whole, first === undefined || first.includes(replica) ? 0 : gatherMs)
+      sent.add(peer)
+    }
+    return sent
+  }
+
+  onHeld(follower: ReplicaId, feed: FeedId, seq: number): void {
+    this.#remotes.get(peerOf(follower))?.pushes.onHeld(feed, seq)
   }
 
   /** Whether a large message, such as an append, is still being transmitted to the peer. */
@@ -201,6 +226,7 @@ export class Remotes {
     this.#remotes.set(link.peer, {
       link,
       outbox: new Outbox(link),
+      pushes: new Pushes(link, this.#clock),
       assembly: new Assembly(),
       beat: undefined,
       replica: undefined,
@@ -233,7 +259,8 @@ export class Remotes {
         if (isNew) this.#options.onReachable(remote.replica)
         return
       }
-      if (remote.replica !== undefined) this.#options.onMessage(remote.replica, frame.partition, frame.message)
+      if (frame.type === 'batch') this.#options.onBatch(link.peer, frame.head, frame.body)
+      else if (remote.replica !== undefined) this.#options.onMessage(remote.replica, frame.partition, frame.message)
     } catch (error) {
       if (!(error instanceof WireError)) throw error
       this.#options.onMisbehaved(link.peer, `sent an invalid log message: ${error.message}`)
