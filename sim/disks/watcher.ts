@@ -26,7 +26,7 @@ export function topicOf(path: string): string {
   return (path.split('/')[1] ?? '').replace(/=(.)/g, (_, letter) => (letter === '0' ? '$' : letter.toUpperCase()))
 }
 
-function isJournal(path: string): boolean {
+export function isJournal(path: string): boolean {
   return /^journal\/[\da-f]{16}$/.test(path)
 }
 
@@ -34,7 +34,7 @@ function isJournal(path: string): boolean {
 export class DiskWatcher {
   readonly #peer: string
   readonly #history: History
-  /** The batches on all disks, by their signed heads. */
+  /** The batches on all disks, by their heads. */
   readonly #batches: Map<string, StoredBatch>
   readonly #files = new Map<string, Frame[]>()
   /** The frames that a fault damaged before their sync. The peer cannot know, and rightly confirms after that sync. */

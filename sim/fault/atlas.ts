@@ -10,8 +10,11 @@ import { stateDamaged, wiped } from '../history.ts'
 import type { Plan } from '../plan.ts'
 import { isServer } from '../shape.ts'
 
-/** A part of one file, the state database, or all of the disk's data. A wipe also takes the peer's identity. */
-type Damage = Extent | 'state' | 'rollback' | 'wipe'
+/**
+ * A part of one segment, the state database, the journal, or all of the disk's data. One fault in the journal hits many
+ * logs. A wipe also takes the peer's identity.
+ */
+type Damage = Extent | 'state' | 'journal' | 'rollback' | 'wipe'
 
 /** The largest council. The council decides on claims, such as the names of logs. */
 const councilMax = 5
@@ -49,7 +52,7 @@ export class Atlas {
       (damage === 'state' || needed.every((copy) => this.#isSpare(copy))) &&
       [...partitions.values()].every((partition) => partition.survives(watcher.id)) &&
       this.#hasSharedRegistry(peer) &&
-      (damage === 'rollback' || this.#leavesCouncil(peer, damage))
+      (damage === 'rollback' || damage === 'journal' || this.#leavesCouncil(peer, damage))
     )
   }
 

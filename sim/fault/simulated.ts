@@ -1,5 +1,7 @@
 /** Applies faults to simulated peers. */
+
 import { background } from '../background.ts'
+import { isJournal } from '../disks/watcher.ts'
 import type { Fleet } from '../fleet.ts'
 import { stateDamaged, wiped } from '../history.ts'
 import type { LinkQuality } from '../world/network.ts'
@@ -8,6 +10,9 @@ import type { StateDamage } from '../world/state.ts'
 import type { Atlas } from './atlas.ts'
 import { Cuts } from './network.ts'
 import type { End, Harm, HarmedDisk, SimulatedTarget } from './target.ts'
+
+/** The share of flipped bits and cut ends that hit the journal of a stopped peer. */
+const journalShare = 0.5
 
 export class SimulatedPeers implements SimulatedTarget {
   readonly #fleet: Fleet
@@ -138,6 +143,16 @@ export class SimulatedPeers implements SimulatedTarget {
     const peer = this.#fleet.get(name)
     const { disk } = peer
     const [random, atlas, watcher] = [this.#random, this.#atlas, this.#fleet.watcherOf(name)]
+    /** Returns whether the fault went to the journal. Only a start reads that file. */
+    const harmsJournal = (text: string, harm: (path: string) => void): boolean => {
+      const journals = disk.paths().filter((path) => isJournal(path) && disk.size(path) > 0)
+      if (peer.running || journals.length === 0 || !random.chance(journalShare)) return false
+      if (!atlas.permits(name, 'journal')) return false
+      const path = random.pick(journals)
+      harm(path)
+      history.note(name, 'lost', `${text} ${path}`, { topics: watcher.onDamage() })
+      return true
+    }
     return {
       wipe() {
         if (!atlas.permits(name, 'wipe')) return
@@ -145,6 +160,7 @@ export class SimulatedPeers implements SimulatedTarget {
         history.note(name, 'lost', wiped, { topics: watcher.onReplaced() })
       },
       flipBit() {
+        if (harmsJournal('a bit of', (path) => disk.flipBit(path))) return
         const paths = [...logsOf(disk.paths()), ...indexesOf(disk.paths())].filter((path) => disk.size(path) > 0)
         if (paths.length === 0) return
         const path = random.pick(paths)
@@ -164,6 +180,7 @@ export class SimulatedPeers implements SimulatedTarget {
         })
       },
       cutEnds(files, bytes) {
+        if (harmsJournal('the end of', (path) => disk.cutEnd(path, random.int(1, bytes)))) return
         for (const path of random.sample(logsOf(disk.paths()), files)) {
           const count = random.int(1, bytes)
           const from = (disk.contentOf(path)?.end ?? 0) - count
@@ -176,7 +193,6 @@ export class SimulatedPeers implements SimulatedTarget {
   }
 }
 
-/** Selects the segment files. Only `test/storage/store/journal.test.ts` flips bits in a journal. */
 function logsOf(paths: string[]): string[] {
   return paths.filter((path) => /^topics\/[^/]*\/\d+\.seg$/.test(path))
 }

@@ -41,6 +41,8 @@ const kinds = {
 }
 const harms = ['flip', 'cut', 'delete'] as const
 const trials = harms.flatMap((harm) => Object.keys(kinds).map((kind) => ({ kind, harm })))
+/** The journal has the only local copy of the newest appends, of all logs and queues. */
+const journalTrials = Array.from({ length: 20 }, () => harms.map((harm) => ({ kind: 'journal', harm }))).flat()
 
 function damage(path: string, harm: (typeof harms)[number], random: Rng): void {
   if (harm === 'delete') rmSync(path, { recursive: true })
@@ -111,8 +113,8 @@ class Cluster {
     await client.log('events').append(round)
     await client.topic('news').publish(round)
     await (await client.exchange('orders')).publish(round)
-    // Only many topics at once use the journal.
-    for (let tries = 0; kind === 'journal' && filesIn(this.folder, kinds[kind]).length === 0; tries++)
+    // Topics use the journal only if many write at once.
+    for (let tries = 0; kind === 'journal' && (tries === 0 || filesIn(this.folder, kinds[kind]).length === 0); tries++)
       await Promise.all(Array.from({ length: 40 }, (_, at) => client.topic(`busy-${at}`).publish(tries)))
     await this.#victim.kill()
     const files = filesIn(this.folder, kinds[kind])
@@ -173,25 +175,26 @@ class Cluster {
   }
 }
 
-test.release(
-  `${trials.length} trials of flipped, cut and deleted files lose nothing that was confirmed`,
-  async (tools) => {
-    const { use, dir } = tools
-    const first = await peerOf(use, { data: dir(), mesh, expectPeers: 3 })
-    const second = await peerOf(use, { data: dir(), mesh, expectPeers: 3, join: await addressesOf(first) })
-    const cluster = new Cluster(new Neighbourhood(tools), [first, second])
-    await cluster.begin()
-    const only = process.env.GRAPEVINE_TRIALS?.split(',').map(Number)
-    for (const [seed, trial] of trials.entries()) {
-      if (only?.includes(seed) === false) continue
-      const name = `trial ${seed} (${trial.harm} ${trial.kind})`
-      const remedy = await cluster.trial(trial, new Rng(`trial ${seed}`)).catch((error) => {
-        throw new Error(`${name}: ${error.message}`, { cause: error })
-      })
-      if (only !== undefined) console.log(`${name}: ${remedy}`)
-    }
-  },
-  { deadlineMs: 3_000_000 },
-)
+for (const [files, list] of Object.entries({ files: trials, journals: journalTrials }))
+  test.release(
+    `${list.length} trials of flipped, cut and deleted ${files} lose nothing that was confirmed`,
+    async (tools) => {
+      const { use, dir } = tools
+      const first = await peerOf(use, { data: dir(), mesh, expectPeers: 3 })
+      const second = await peerOf(use, { data: dir(), mesh, expectPeers: 3, join: await addressesOf(first) })
+      const cluster = new Cluster(new Neighbourhood(tools), [first, second])
+      await cluster.begin()
+      const only = process.env.GRAPEVINE_TRIALS?.split(',').map(Number)
+      for (const [seed, trial] of list.entries()) {
+        if (only?.includes(seed) === false) continue
+        const name = `trial ${seed} (${trial.harm} ${trial.kind})`
+        const remedy = await cluster.trial(trial, new Rng(`trial ${seed}`)).catch((error) => {
+          throw new Error(`${name}: ${error.message}`, { cause: error })
+        })
+        if (only !== undefined) console.log(`${name}: ${remedy}`)
+      }
+    },
+    { deadlineMs: 3_000_000 },
+  )
 
 test.run()
