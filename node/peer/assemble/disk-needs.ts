@@ -18,9 +18,13 @@ export function watchDisk(
     // While most disks are low, no peer accepts new records, so only the last few are still on their way.
     return topic === commitsTopic || members.areLowOnDisk ? 'needed' : 'bulk'
   }
+  let wasLow = false
   const onChange = () => {
-    if (space.isLow === members.isLowOnDisk(members.me)) return
-    presence.setLowOnDisk(space.isLow)
+    // A replica uses its reserve only if the cards show that no majority has room.
+    const lacksRoom = space.isLow || space.isOverQuota
+    if (lacksRoom !== members.isLowOnDisk(members.me)) presence.setLowOnDisk(lacksRoom)
+    if (space.isLow === wasLow) return
+    wasLow = space.isLow
     events.setLowOnDisk(space.isLow ? { freeBytes: space.freeBytes ?? 0, freeBytesMin: space.freeBytesMin } : undefined)
   }
   space.onChange(onChange)
