@@ -89,7 +89,9 @@ export class Recovery {
       answer.catch(awaitedElsewhere)
       // The other peer may wait a long time for the records of a partition that was deleted meanwhile.
       await waits.until(() => isAnswered || entries.isDeleted(entry), limits.logRecoverMs)
-      if (entries.isDeleted(entry))
+      // The coordinator deletes a superseded log as soon as it is recovered.
+      const hasSucceeded = isAnswered && (await answer)?.stuck !== undefined
+      if (entries.isDeleted(entry) && !hasSucceeded)
         throw new GrapevineError('NoLog', `log ${entry.name} was deleted`, { log: entry.name })
       const { stuck, failure } = (await answer) ?? { failure: 'the peer did not respond' }
       if (waits.isClosed) throw closedError()
