@@ -62,7 +62,8 @@ export class OpenFiles {
     entry.users++
     entry.wasUsed = true
     const release = (): void => this.#release(path, entry)
-    void working.finally(release)
+    // The caller gets any error through `working`.
+    working.then(release, release)
     return working
   }
 
