@@ -1059,7 +1059,8 @@ test('whoever is cut off from the majority of a queue is told so', () =>
   simulate({ peers: 3 }, async (world) => {
     const queues = world.peers.map((peer) => peer.queue('jobs'))
     for (const queue of queues) await queue.receive()
-    await world.sleep(5_000)
+    // A call fails at a tick of the logs, so the bound below holds only if it begins less than 100 ms before one.
+    await world.sleep(5_050)
     await world.partition([world.peers[2]])
     await world.sleep(10_000)
     const asked = world.now
