@@ -258,6 +258,8 @@ export class Friends implements LinkHandler {
 
   /** Connects to the peer regardless of the policy, unless a recent dial failed. */
   reach(peer: PeerId): void {
+    // A dial of itself would fail, and this peer would count as unreachable for good.
+    if (peer === this.#host.id) return
     if (this.#closed || this.#host.connectionOf(peer) !== undefined) return
     const { backoff } = this.#dialler
     if (backoff.isSurplus(peer) || backoff.ready(peer, this.#host.clock.now())) this.#dial(peer)
