@@ -182,4 +182,13 @@ test('too many violations end a friendship for a while', async ({ use }) => {
   assert.equal(one.friendIds(), [])
 })
 
+test('a peer that is told to reach itself does not count itself as unreachable', async ({ use }) => {
+  const one = use(await member())
+  const gone = use(await member())
+  await gone.kill()
+  for (const { id } of [one, gone]) one.friends.reach(id)
+  await until(() => one.friends.isUnreachable(gone.id))
+  assert.not.ok(one.friends.isUnreachable(one.id))
+})
+
 test.run()
