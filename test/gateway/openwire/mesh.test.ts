@@ -1,5 +1,7 @@
 /** ActiveMQ's destinations through three peers. The tests in test/client/jms do the same with the real client. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
 import { brokerOf } from '../../../node/gateway/contract.ts'
 import { acquainted, addressesOf, peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
@@ -164,7 +166,10 @@ test(
       }
       return counts
     }
+    // Peers without logs send no heartbeats, and that silence is no outage.
+    await sleep(limits.logHeardMs)
     await a.send('jobs', 'job')
+    await sleep(2 * limits.logTickMs)
     assert.equal(await countsThrough([a, b, a, b]), [0, 1, 2, 3])
     const peers = endpoints.map(({ peer }) => peer)
     await acquainted([...peers, await peerOf(use, { join: await addressesOf(peers[0]) })])

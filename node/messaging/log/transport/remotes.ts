@@ -39,6 +39,9 @@ interface Remote {
   /** Known from the first heartbeat on. */
   replica: ReplicaId | undefined
   heardAt: number
+  frames: number
+  /** Like `returnedAt`, but ignores the silence after the first heartbeat, in which the peer had no logs yet. */
+  recoveredAt: number
   /** When the peer was last heard again after a silence or a lost link. */
   returnedAt: number
   closedAt: number | undefined
@@ -184,8 +187,8 @@ export class Remotes {
   calmMs(): number {
     const now = this.#clock.now()
     let latest = Number.NEGATIVE_INFINITY
-    for (const { heardAt, returnedAt, closedAt } of this.#remotes.values())
-      latest = Math.max(latest, closedAt ?? (now - heardAt >= limits.logHeardMs ? heardAt : returnedAt))
+    for (const { heardAt, recoveredAt, closedAt } of this.#remotes.values())
+      latest = Math.max(latest, closedAt ?? (now - heardAt >= limits.logHeardMs ? heardAt : recoveredAt))
     return now - latest
   }
 
@@ -223,6 +226,7 @@ export class Remotes {
   }
 
   #onOpen(link: Link): void {
+    const returnedAt = this.#remotes.has(link.peer) ? this.#clock.now() : Number.NEGATIVE_INFINITY
     this.#remotes.set(link.peer, {
       link,
       outbox: new Outbox(link),
@@ -231,7 +235,9 @@ export class Remotes {
       beat: undefined,
       replica: undefined,
       heardAt: this.#clock.now(),
-      returnedAt: this.#remotes.has(link.peer) ? this.#clock.now() : Number.NEGATIVE_INFINITY,
+      frames: 0,
+      returnedAt,
+      recoveredAt: returnedAt,
       closedAt: undefined,
       earlier: this.#identified(link.peer),
     })
@@ -243,7 +249,10 @@ export class Remotes {
     if (remote?.link !== link) return
     try {
       const now = this.#clock.now()
-      if (now - remote.heardAt >= limits.logHeardMs) remote.returnedAt = now
+      const wasSilent = now - remote.heardAt >= limits.logHeardMs
+      if (wasSilent) remote.returnedAt = now
+      if (wasSilent && remote.frames > 1) remote.recoveredAt = now
+      remote.frames++
       remote.heardAt = now
       let frame = decodeLogFrame(bytes.subarray())
       if (frame?.type === 'piece') {
