@@ -1,6 +1,7 @@
 /**
- * Builds and signs ("seals") the batches of one feed. A writer is never saved or resumed, so no restart, backup or
- * copied data directory can use a batch number twice (G6). If the clock is set back, the writer starts a new feed.
+ * Seals the batches of one feed: a topic's with a signature, and a log's with checksums after its signed opening. A
+ * writer is never saved or resumed, so no restart, backup or copied data directory can use a batch number twice (G6).
+ * If the clock is set back, the writer starts a new feed.
  */
 
 import assert from 'node:assert/strict'
@@ -57,7 +58,7 @@ export class FeedWriter {
   }
 
   /**
-   * Compresses and signs the next batch. `raw` is the encoded body of `count` records, with times relative to `stamp`
+   * Compresses and seals the next batch. `raw` is the encoded body of `count` records, with times relative to `stamp`
    * (see `wire/record`). The caller may reuse `raw` afterwards.
    */
   seal(raw: Uint8Array, count: number, stamp: Stamp, { compresses = true } = {}): Batch {
