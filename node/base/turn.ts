@@ -1,14 +1,16 @@
 /**
  * Runs the work that waits for the end of this turn of the event loop. The stages run in a fixed order, so that one
- * frame and one write carry everything that the turn has produced.
+ * frame and one write carry everything that the turn has produced. A saturated peer first reads the input that has
+ * arrived meanwhile, because most of the cost of a frame or a write does not depend on its size.
  */
+import { limits } from './limits.ts'
 import type { Clock } from './ports.ts'
 
 /** Other peers get a batch before the local disk does, so that all replicas write at the same time. */
 export const stages = { seal: 0, link: 1, connection: 2, segment: 3, journal: 4 } as const
 export type Stage = (typeof stages)[keyof typeof stages]
 
-export type TurnClock = Pick<Clock, 'after' | 'tasks'>
+export type TurnClock = Pick<Clock, 'after' | 'now' | 'isReceiving' | 'tasks'>
 
 class Turn {
   readonly #due: (() => void)[][] = Object.keys(stages).map(() => [])
@@ -23,10 +25,16 @@ class Turn {
     this.#due[stage]?.push(act)
     if (this.#isScheduled) return
     this.#isScheduled = true
-    clock.after(0, this.#end)
+    const beganAt = clock.now()
+    const look = (): void => {
+      const goesOn = clock.isReceiving?.() === true && Math.abs(clock.now() - beganAt) < limits.turnGatherMs
+      if (goesOn) clock.after(0, look)
+      else this.#end()
+    }
+    clock.after(0, look)
   }
 
-  readonly #end = (): void => {
+  #end(): void {
     for (let acts = this.#next(); acts !== undefined; acts = this.#next()) for (const act of acts) this.#run(act)
     this.#isScheduled = false
   }

@@ -1,4 +1,5 @@
 import * as assert from 'uvu/assert'
+import { limits } from '../../node/base/limits.ts'
 import { withTasks } from '../../node/base/tasks.ts'
 import { atEndOfTurn, stages } from '../../node/base/turn.ts'
 import { handClock } from '../helper/clock.ts'
@@ -43,5 +44,26 @@ test('the peers of one process have their own turns', () => {
   second.pass(0)
   assert.equal(ran, ['second'])
 })
+
+for (const [name, inputs, waitedMs] of [
+  ['ends when no more input arrives', 1, 1],
+  ['ends in time although input keeps arriving', 100, limits.turnGatherMs],
+])
+  test(`the turn of a saturated peer ${name}`, () => {
+    const clock = handClock()
+    const began = clock.now()
+    const ran = []
+    let left = inputs
+    clock.isReceiving = () => {
+      if (left-- === 0) return false
+      clock.stand(1)
+      return true
+    }
+    atEndOfTurn(clock, stages.journal, () => ran.push(clock.now() - began))
+    clock.pass(0)
+    clock.pass(0)
+    clock.pass(limits.turnGatherMs)
+    assert.equal(ran, [waitedMs])
+  })
 
 test.run()

@@ -59,6 +59,8 @@ export const topicLimits = {
   busyMs: 200,
   /** Above this share, a peer is saturated, and delays some work in order to do it in larger steps. */
   saturatedShare: 0.6,
+  /** How long a saturated peer goes on reading before it writes to its disk and to other peers. */
+  turnGatherMs: 2,
   /** A saturated peer delivers a steady stream at this interval. No message waits for more than twice as long. */
   bundleMs: 30,
   /**

@@ -9,6 +9,7 @@ import { warnOfFailure, withTasks } from '../../base/tasks.ts'
 /** When long tasks must yield. Undefined until a task asks in this turn of the event loop. */
 let sliceEndsAt: number | undefined
 let yieldedTasks = 0
+let handledEvents = 0
 
 /**
  * Node fires a timer with a longer delay after 1 ms. A capped timer fires early too, so callers must check the clock.
@@ -35,7 +36,18 @@ const systemTimers: Timers = {
     if (sliceEndsAt === undefined) beginSlice(now + limits.turnMs)
     return now < (sliceEndsAt as number) ? undefined : nextSlice(now)
   },
-  isSaturated: () => recentLoad() >= limits.saturatedShare,
+  isSaturated,
+  isReceiving() {
+    if (!isSaturated()) return false
+    const before = handledEvents
+    // Bun does not count its events.
+    handledEvents = nodePerformance.nodeTiming.uvMetricsInfo?.events ?? 0
+    return handledEvents > before
+  },
+}
+
+function isSaturated(): boolean {
+  return recentLoad() >= limits.saturatedShare
 }
 
 function beginSlice(endsAt: number): void {

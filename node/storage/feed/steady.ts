@@ -38,6 +38,10 @@ export class SteadyClock implements Clock {
     return this.#clock.breathe()
   }
 
+  isReceiving(): boolean {
+    return this.#clock.isReceiving?.() === true
+  }
+
   isSaturated(): boolean {
     return this.#clock.isSaturated?.() === true
   }
