@@ -26,8 +26,8 @@ if (major < 22 || (major === 22 && minor < 18)) {
     // By default, latency at a low rate is a third higher for the first minutes.
     setFlagsFromString('--invocation-count-for-maglev=50')
     setFlagsFromString('--minimum-invocations-after-ic-update=50')
-    // By default, V8 recompiles during a burst, and a group's throughput is a fifth lower.
-    setFlagsFromString('--invocation-count-for-turbofan=30000')
+    // By default, V8 recompiles during a burst. With a much higher count, a steady load stays in slow code for minutes.
+    setFlagsFromString('--invocation-count-for-turbofan=8000')
     // Each sync occupies a thread of Node's pool. With the default of four, many queues wait in line for a slow disk.
     process.env.UV_THREADPOOL_SIZE ??= '32'
   }

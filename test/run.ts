@@ -42,7 +42,7 @@ const idleShareMin = 0.2
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
 /** As `cli/main.ts` sets: processes of other flags take turns in throwing away what the others have compiled. */
 const flags = ['--heap-growing-percent=60', '--external-memory-accounted-in-global-limit']
-/** As for `up`. Otherwise V8 spends more time on optimising the code of short files than it saves. */
+/** Otherwise V8 spends more time on optimising the code of short files than it saves. */
 const sharingFlags = ['--invocation-count-for-turbofan=30000']
 /** A process is ended if it starts or ends no test for this long beyond the deadline of its current test. */
 const stuckMs = 300_000

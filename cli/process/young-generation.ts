@@ -1,13 +1,14 @@
 /**
  * Limits the memory in which V8 keeps new objects. By default, a busy peer's young generation grows to 128 MiB, which
- * makes the peer no faster. `--max-semi-space-size` cannot be set in a running process, so this file switches V8's
- * growth factor on and off instead. That saves 100 MiB on a peer with a busy Kafka producer.
+ * makes the peer no faster than half of that. With much less, messages in flight survive it, and cause full
+ * collections. `--max-semi-space-size` cannot be set in a running process, so this file switches V8's growth factor on
+ * and off instead.
  */
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 
-/** The size doubles, so it stops at 16 MiB. */
-const growingBytesMax = 12 * 2 ** 20
+/** The size doubles, so it stops at 64 MiB. */
+const growingBytesMax = 48 * 2 ** 20
 
 /** Node 22 has a small young generation by default, and a size that the user has chosen is left alone. */
 const isLimited =
