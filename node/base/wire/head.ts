@@ -10,7 +10,7 @@ import { buffer, sameBytes, sha256 } from './bytes.ts'
 import { WireError } from './error.ts'
 import { peerIdOf, type SigningKey, verifySignature } from './key.ts'
 import { checksumOf, hashOfLogHead, isLogHead, isLogHeadIntact, readLogHead } from './log-head.ts'
-import { getOrAdd, setBounded } from './maps.ts'
+import { getOrAdd, interned, setBounded } from './maps.ts'
 import { isLogTopic, isTopicName } from './topic.ts'
 
 export type Compression = 'none' | 'deflate-raw'
@@ -74,11 +74,8 @@ const blank: Head = {
 export function feedIdOf(author: Uint8Array, topic: TopicName, started: number, nonce: Uint8Array): FeedId {
   const begin = Buffer.alloc(8)
   begin.writeBigUInt64BE(BigInt(started))
-  return buffer(sha256(Buffer.concat([feedDomain, author, Buffer.from(topic), begin, nonce]))).toString(
-    'hex',
-    0,
-    16,
-  ) as FeedId
+  const hash = sha256(Buffer.concat([feedDomain, author, Buffer.from(topic), begin, nonce]))
+  return interned(buffer(hash).toString('hex', 0, 16) as FeedId)
 }
 
 const signers = new WeakMap<SigningKey, PeerId>()
@@ -134,7 +131,8 @@ function knownFeed({ author, topic, started, nonce }: Head): Feed | undefined {
 }
 
 function newFeed(head: Head): Feed {
-  const { author, topic, started } = head
+  const { author, started } = head
+  const topic = interned(head.topic)
   const feed = { author: new Uint8Array(author), topic, started, id: feedOf(head), peer: peerIdOf(author) }
   setBounded(feeds, buffer(head.nonce).toString('latin1'), feed, limits.feedIdsMax)
   return feed

@@ -6,7 +6,7 @@ import { limits } from '../limits.ts'
 import type { PeerId } from '../types.ts'
 import { buffer } from './bytes.ts'
 import { WireError } from './error.ts'
-import { setBounded } from './maps.ts'
+import { interned, setBounded } from './maps.ts'
 import { sodium } from './sodium.ts'
 
 export interface SigningKey {
@@ -39,7 +39,7 @@ export function peerIdOf(publicKey: Uint8Array): PeerId {
   assert.equal(publicKey.length, 32, 'an Ed25519 public key has 32 bytes')
   const name = buffer(publicKey).toString('latin1')
   const known = peers.get(name)
-  const peer = known ?? (peerIdFromPublicKey(publicKeyFromRaw(new Uint8Array(publicKey))).toString() as PeerId)
+  const peer = known ?? interned(peerIdFromPublicKey(publicKeyFromRaw(new Uint8Array(publicKey))).toString() as PeerId)
   if (known !== undefined) peers.delete(name)
   setBounded(peers, name, peer, limits.identitiesMax)
   return peer

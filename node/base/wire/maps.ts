@@ -39,3 +39,11 @@ export function memoized<K, V>(compute: (key: K) => V): (key: K) => V {
     return getOrAdd(results, key, compute)
   }
 }
+
+/**
+ * Returns V8's shared copy of a text. A `Map` compares such keys by their addresses, whereas it compares a slice or a
+ * joined string through a slow call.
+ */
+export function interned<T extends string>(text: T): T {
+  return Object.keys({ [text]: true })[0] as T
+}

@@ -5,7 +5,7 @@ import { limits } from '../limits.ts'
 import type { TopicName } from '../types.ts'
 import { WireError } from './error.ts'
 import { shown } from './given.ts'
-import { memoized } from './maps.ts'
+import { interned, memoized } from './maps.ts'
 
 /** No level may be empty, so a topic's directory is never named `.` or `..`. */
 const shape = /^\$?[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)*$/
@@ -21,7 +21,7 @@ export function parseTopic(name: string, options: { own?: boolean } = {}): Topic
 
 /** Validates a name from another peer. The `WireError` omits the untrusted name, since it may reach a terminal. */
 export const readTopic: (name: string) => TopicName = memoized((name) => {
-  if (isTopicName(name)) return name
+  if (isTopicName(name)) return interned(name)
   throw new WireError('not a topic name')
 })
 
@@ -80,7 +80,7 @@ export function logNameOf(id: string): TopicName {
 
 /** Returns the topic that stores one partition of a log. */
 export function logTopicOf(id: string, partition: number): TopicName {
-  return `${logNameOf(id)}.${partition}` as TopicName
+  return interned(`${logNameOf(id)}.${partition}` as TopicName)
 }
 
 export function isLogTopic(topic: TopicName): boolean {

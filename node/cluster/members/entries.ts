@@ -2,8 +2,10 @@
  * Stores members in the registry. A peer that has a data directory describes itself in the entry `member/PEER`, or in
  * `guest/PEER`. Any peer can write the entry `removed/PEER` to decommission a peer. See docs/internals/claims.md.
  */
+
 import { z } from 'zod'
 import type { PeerId } from '../../base/types.ts'
+import { interned } from '../../base/wire/maps.ts'
 import type { Entry } from '../registry/entry.ts'
 import { type EntryKind, invalidName, invalidValue, parseValue } from '../registry/kind.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -58,7 +60,6 @@ interface Summary {
 export class MemberEntries {
   readonly #registry: Registry
   readonly #tell: (entry: Entry) => Promise<void>
-  /** The entries are cached, because the registry finds entries by prefix only with a full scan. */
   readonly #members = new Map<PeerId, MemberRecord>()
   readonly #guests = new Map<PeerId, MemberRecord>()
   readonly #removals = new Map<PeerId, Removal>()
@@ -158,7 +159,7 @@ export class MemberEntries {
   onEntry({ name, value, author }: Entry): PeerId | undefined {
     const prefix = memberKinds.find((kind) => name.startsWith(kind.prefix))?.prefix
     if (prefix === undefined) return undefined
-    const peer = name.slice(prefix.length) as PeerId
+    const peer = interned(name.slice(prefix.length) as PeerId)
     this.#summary = undefined
     if (prefix === removalEntries) this.#removals.set(peer, value as Removal)
     else {

@@ -171,7 +171,8 @@ export class Members {
   /** The members with a disk, if the cluster has and expects exactly two. */
   get pair(): readonly PeerId[] | undefined {
     const { entries, disks, me } = this
-    return this.expectedDisks === 2 && disks.others + Number(entries.has(me)) === 2 ? entries.pair : undefined
+    const { pair } = entries
+    return pair && this.expectedDisks === 2 && disks.others + Number(entries.has(me)) === 2 ? pair : undefined
   }
 
   /** The member of a pair that has the right to go on alone. See `pair.ts`. */

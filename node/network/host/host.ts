@@ -9,6 +9,7 @@
  * - Routers and proxies: wide.
  * - Finding peers: discovery, implemented by rendezvous, mdns and dns-discovery.
  */
+
 import type { Connection } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -17,6 +18,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { PeerId } from '../../base/types.ts'
+import { interned } from '../../base/wire/maps.ts'
 import { SteadyClock } from '../../storage/feed/steady.ts'
 import { dialableAddresses, isRelayed, isWebSocket, peerOf, relayOf, withoutPeerId } from './address.ts'
 import { assemble, type HostLibp2p, stopAfterFailure, stopLibp2p } from './assemble.ts'
@@ -123,7 +125,7 @@ class Libp2pHost implements Host {
     const { wideArea: area, random } = options.ports
     const clock = new SteadyClock(options.ports.clock)
     this.#options = options
-    this.id = libp2p.peerId.toString() as PeerId
+    this.id = interned(libp2p.peerId.toString() as PeerId)
     this.libp2p = libp2p
     this.clock = clock
     this.gossipTopics = gossipTopics

@@ -11,6 +11,7 @@ import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { atEndOfTurn, stages } from '../../base/turn.ts'
 import type { PeerId } from '../../base/types.ts'
+import { interned } from '../../base/wire/maps.ts'
 import { readWithBackpressure } from './backpressure.ts'
 import { FrameQueue } from './frame-queue.ts'
 import { type FrameBytes, OversizeFrame, splitFrames } from './frame-splitting.ts'
@@ -152,7 +153,7 @@ class LinkKeeper implements Links {
   }
 
   #onStream(stream: Stream, connection: Connection): void {
-    const peer = connection.remotePeer.toString() as PeerId
+    const peer = interned(connection.remotePeer.toString() as PeerId)
     if (this.#closed || connection.status !== 'open') {
       stream.abort(new Error('closed'))
       return
