@@ -31,8 +31,8 @@ export function compressBody(raw: Uint8Array): PackedBody {
 
 /**
  * Compresses bodies, with exponential back-off for incompressible data such as images or ciphertext: each consecutive
- * failure doubles the number of bodies that are sent without an attempt. Saving less than a fifth is a failure too.
- * That happens when only the headers shrink, and deflate is at its slowest on the incompressible values between them.
+ * failure doubles the number of bodies that are sent without an attempt. Saving less than a third is a failure too,
+ * because deflate is at its slowest on such data: base64, or headers between incompressible values.
  */
 export class Compressor {
   #failures = 0
@@ -46,7 +46,7 @@ export class Compressor {
     }
     const packed =
       this.#failures === 0 || mayShrink(raw) ? compressBody(raw) : ({ body: raw, compression: 'none' } as const)
-    this.#failures = packed.body.length > raw.length - raw.length / 5 ? this.#failures + 1 : 0
+    this.#failures = packed.body.length > raw.length - raw.length / 3 ? this.#failures + 1 : 0
     this.#skip = Math.min(2 ** this.#failures, tryEvery) - 1
     return packed
   }

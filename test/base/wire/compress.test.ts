@@ -82,6 +82,13 @@ test('a compressor skips bodies that do not shrink, and soon tries again', () =>
   assert.ok(tries.slice(first).every(Boolean))
 })
 
+test('a compressor rarely tries base64, which shrinks slowly and only by a quarter', () => {
+  const compressor = new Compressor()
+  const text = bytesOf(Buffer.from(stubborn).toString('base64'))
+  const packed = Array.from({ length: 200 }, () => compressor.compress(text))
+  assert.ok(packed.filter(({ compression }) => compression !== 'none').length < 10)
+})
+
 test('after a body that did not shrink, a large one is judged by its middle first', () => {
   const plain = new Uint8Array(400_000)
   const core = new Uint8Array(400_000)
