@@ -7,7 +7,7 @@ import { suite } from '../../helper/suite.ts'
 const test = suite('bundles')
 
 /** A queue that delivers whenever its bundler lets it. */
-function queueOf({ isSaturated = true, room = 100, expiresInMs = Number.POSITIVE_INFINITY } = {}) {
+function queueOf({ isSaturated = true, room = 100, expiresInMs = Number.POSITIVE_INFINITY, unacked = 1 } = {}) {
   const clock = Object.assign(handClock(), { isSaturated: () => isSaturated })
   const [ready, sizes, waits] = [[], [], []]
   const serve = () => {
@@ -22,8 +22,8 @@ function queueOf({ isSaturated = true, room = 100, expiresInMs = Number.POSITIVE
   }
   const send = (count, everyMs) => {
     for (let left = count; left > 0; left--) {
+      bundler.onArrival(ready.length + unacked)
       ready.push(clock.now())
-      bundler.onArrival()
       serve()
       pass(everyMs)
     }
@@ -43,6 +43,7 @@ for (const [name, options, everyMs] of [
   ['on a peer with idle time', { isSaturated: false }, 1],
   ['for a consumer with a small prefetch', { room: 2 }, 1],
   ['if a message is about to expire', { expiresInMs: 50 }, 1],
+  ['for a single caller, whose requests find the queue empty', { unacked: 0 }, 1],
   ['if messages are rare', {}, limits.bundleMs],
 ])
   test(`nothing waits ${name}`, () => {

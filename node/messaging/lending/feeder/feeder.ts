@@ -253,8 +253,9 @@ export class Feeder {
       this.#leader.assertCurrent()
       if (moves !== this.#moves) continue
       if (isWanted && batch === undefined) return this.#onUnreadable(head)
+      const unfinished = state.index.size
       this.#pass(head, batch && recordsOf(batch))
-      dispatcher.bundler.onArrival()
+      dispatcher.bundler.onArrival(unfinished)
       await logs.clock.breathe()
     }
   }

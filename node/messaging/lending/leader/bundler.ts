@@ -3,7 +3,8 @@
  * not depend on its size. See docs/internals/queues.md, "A saturated peer".
  *
  * A bundle leaves with an arriving message, so that both can share a write. If none arrives, the senders may be waiting
- * for the consumer, as in request and reply. The queue then waits more and more rarely.
+ * for the consumer, as in request and reply. The queue then waits more and more rarely. A single caller never waits,
+ * because each of its messages finds the queue empty.
  */
 import { limits } from '../../../base/limits.ts'
 import type { Timer, Timers } from '../../../base/ports.ts'
@@ -18,6 +19,8 @@ export class Bundler {
   #deliveredAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   #isDue = false
+  /** Whether a message has arrived before an earlier one was finished, since the last useless wait. */
+  #isStream = false
   /** The deliveries that will not wait, and how many those were after the last useless wait. */
   #skips = 0
   #backOff = 0
@@ -28,8 +31,9 @@ export class Bundler {
     this.#release = release
   }
 
-  /** Call this before the `holds` that first counts a new message. */
-  onArrival(): void {
+  /** Call this before the `holds` that first counts a new message. `unfinished` counts the earlier messages. */
+  onArrival(unfinished: number): void {
+    this.#isStream ||= unfinished > 0
     this.#isDue ||= this.#clock.now() - this.#deliveredAt >= limits.bundleMs
   }
 
@@ -42,7 +46,7 @@ export class Bundler {
   holds(ready: number, room: number, expiresInMs: number): boolean {
     const isDue = this.#isDue
     this.#isDue = false
-    if (isDue || ready === 0 || ready >= Math.min(room / 2, limits.groupBusyRecords)) return false
+    if (isDue || !this.#isStream || ready === 0 || ready >= Math.min(room / 2, limits.groupBusyRecords)) return false
     const leftMs = this.#deliveredAt + 2 * limits.bundleMs - this.#clock.now()
     if (this.#timer === undefined && (this.#skips > 0 || leftMs <= 0 || !this.#clock.isSaturated?.())) return false
     if (expiresInMs < limits.queueImmediateMs) return false
@@ -64,6 +68,7 @@ export class Bundler {
 
   #onSilence(): void {
     this.#timer = undefined
+    this.#isStream = false
     this.#skips = this.#backOff = Math.min(skipsMax, backOffFactor * (this.#backOff + 1) - 1)
     this.#release()
   }

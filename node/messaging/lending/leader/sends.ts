@@ -41,7 +41,7 @@ export class Sends implements Screen {
       const headers = given && onLeaderClock(withoutCopyHeader(given), now, behindMs)
       return headers === given ? item : { ...item, record: { ...item.record, headers } }
     })
-    leader.dispatcher.bundler.onArrival()
+    leader.dispatcher.bundler.onArrival(leader.state.index.size)
     return leader.act(() => leader.partition.append({ ...append, items, screen: this }, onOutcomes, source))
   }
 
