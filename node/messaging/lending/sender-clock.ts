@@ -1,6 +1,7 @@
 /** A message's delay and expiry are times on its sender's clock. The leader converts them to its own clock. */
 
 import { sendHeaders } from '../../base/message/headers.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { Headers } from '../../base/types/common.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 
@@ -10,10 +11,10 @@ const timeHeaders = [sendHeaders.notBefore, sendHeaders.expires, sendHeaders.exp
 /** A smaller difference may just show the latency of the network. This is a guess. */
 const skewMsMin = 1_000
 
-export function withSenderClock(record: RecordInput, now: number): RecordInput {
+export function withSenderClock(record: RecordInput, clock: Pick<Clock, 'now'>): RecordInput {
   const { headers } = record
   if (headers === undefined || !timeHeaders.some((name) => name in headers)) return record
-  return { ...record, headers: { ...headers, [clockHeader]: String(Math.floor(now)) } }
+  return { ...record, headers: { ...headers, [clockHeader]: String(Math.floor(clock.now())) } }
 }
 
 /**

@@ -6,7 +6,7 @@ import { limits } from '../../../base/limits.ts'
 import type { TopicName } from '../../../base/types/common.ts'
 import type { Headers } from '../../../base/types.ts'
 import { type RecordInput, recordSize } from '../../../base/wire/body.ts'
-import type { Appender } from '../../log/access/appender.ts'
+import type { Appender, Outcome } from '../../log/access/appender.ts'
 import type { LogContext } from '../../log/context.ts'
 import type { RecordWriter, Sink } from '../../topic/publisher.ts'
 import { copyOf } from '../../topic/sender.ts'
@@ -20,7 +20,19 @@ interface Write {
   readonly sink: Sink
   readonly from: number
   readonly isForced: boolean
+  /** Set if the sink needs no receipt for each record, so that one call can confirm many. */
+  readonly isAlike: boolean
 }
+
+/** Consecutive records of one sink that are committed. */
+interface Committed {
+  readonly write: Write
+  readonly offset: number
+  count: number
+  bytes: number
+}
+
+type Ended = Committed | { readonly write: Write; readonly error: unknown }
 
 export class LogWriter implements RecordWriter {
   readonly #logs: LogContext
@@ -32,6 +44,8 @@ export class LogWriter implements RecordWriter {
   #waiting: Write[] = []
   #first = 0
   #bytes = 0
+  /** The outcomes that the sinks have yet to get, in order. */
+  #ended: Ended[] = []
   #failure: unknown
 
   constructor(logs: LogContext, name: TopicName) {
@@ -57,17 +71,17 @@ export class LogWriter implements RecordWriter {
   }
 
   enqueue(record: RecordInput, sink: Sink): number {
-    return this.#add([copyOf(record)], recordSize(record), sink)
+    return this.#add([copyOf(record)], recordSize(record), sink, 'single')
   }
 
   enqueueValue(prefix: Uint8Array, value: Uint8Array, sink: Sink, headers: Headers): void {
-    this.#add([{ value: Buffer.from(value), headers }], prefix.length + value.length, sink)
+    this.#add([{ value: Buffer.from(value), headers }], prefix.length + value.length, sink, 'alike')
   }
 
   enqueueTogether(records: readonly RecordInput[], sink: Sink): boolean {
     const bytes = records.reduce((sum, record) => sum + recordSize(record), 0)
     const fits = records.length === 1 || (records.length <= limits.logLoansMax && bytes <= limits.batchBytesMax)
-    if (fits && this.hasRoom) return this.#add(records.map(copyOf), bytes, sink, true) > 0
+    if (fits && this.hasRoom) return this.#add(records.map(copyOf), bytes, sink, 'together') > 0
     return false
   }
 
@@ -77,7 +91,7 @@ export class LogWriter implements RecordWriter {
     for (const write of this.#log === undefined ? this.#waiting.splice(0) : []) this.#onFailed(write, error)
   }
 
-  #add(records: readonly RecordInput[], bytes: number, sink: Sink, isForced = sink.isForced === true): number {
+  #add(records: readonly RecordInput[], bytes: number, sink: Sink, kind: 'single' | 'alike' | 'together'): number {
     if (this.#failure !== undefined) throw this.#failure
     if (!this.hasRoom) {
       const limitBytes = limits.publishQueueBytesMax
@@ -85,8 +99,9 @@ export class LogWriter implements RecordWriter {
       throw new GrapevineError('QueueFull', message, { limitBytes })
     }
     this.#bytes += bytes
-    const stamped = records.map((record) => withSenderClock(record, this.#logs.clock.now()))
-    this.#waiting.push({ records: stamped, bytes, sink, from: sink.next ?? 0, isForced })
+    const stamped = records.map((record) => withSenderClock(record, this.#logs.clock))
+    const isForced = kind === 'together' || sink.isForced === true
+    this.#waiting.push({ records: stamped, bytes, sink, from: sink.next ?? 0, isForced, isAlike: kind === 'alike' })
     this.#pass()
     return bytes
   }
@@ -95,16 +110,43 @@ export class LogWriter implements RecordWriter {
     if (this.#log === undefined) return
     const { name, topic } = this.#log
     this.#appender ??= this.#logs.appender(name, 0, topic, { isQueue: true })
-    while (this.#first < this.#waiting.length && this.#appender.pending < limits.logPendingMax) {
-      const write = this.#waiting[this.#first++] as Write
-      this.#appender.send(write.records, write.sink.timeoutMs, write.isForced).then(
-        (offset) => this.#onCommitted(write, offset),
-        (error) => this.#onLost(write, error),
-      )
-    }
+    while (this.#first < this.#waiting.length && this.#appender.pending < limits.logPendingMax)
+      this.#send(this.#appender, this.#waiting[this.#first++] as Write)
     if (2 * this.#first < this.#waiting.length) return
     this.#waiting = this.#waiting.slice(this.#first)
     this.#first = 0
+  }
+
+  #send(appender: Appender, write: Write): void {
+    const { records, sink, isForced } = write
+    const outcome: Outcome = {
+      resolve: (offset) => this.#onOffset(write, offset),
+      reject: (error) => this.#report({ write, error }),
+    }
+    if (records.length === 1) appender.sendOne(records[0] as RecordInput, sink.timeoutMs, isForced, outcome)
+    else appender.send(records, sink.timeoutMs, isForced).then(outcome.resolve, outcome.reject)
+  }
+
+  #onOffset(write: Write, offset: number): void {
+    const last = this.#ended.at(-1)
+    if (last !== undefined && 'offset' in last && continues(last, write, offset)) {
+      last.count++
+      last.bytes += write.bytes
+    } else this.#report({ write, offset, count: write.records.length, bytes: write.bytes })
+  }
+
+  #report(ended: Ended): void {
+    if (this.#ended.push(ended) === 1) queueMicrotask(() => this.#reportAll())
+  }
+
+  #reportAll(): void {
+    const all = this.#ended
+    this.#ended = []
+    const copies = this.#logs.copies.ofCommit((this.#log as QueueLog).topic)
+    for (const ended of all) {
+      if ('offset' in ended) this.#onCommitted(ended, copies)
+      else this.#onLost(ended.write, ended.error)
+    }
   }
 
   /** The writes that wait behind an overdue write fail with it, as they would in the appender. */
@@ -118,31 +160,35 @@ export class LogWriter implements RecordWriter {
     for (const each of [write, ...behind]) this.#onFailed(each, error)
   }
 
-  #onCommitted(write: Write, offset: number): void {
+  #onCommitted(committed: Committed, copies: number): void {
     const logs = this.#logs
     const { topic } = this.#log as QueueLog
+    const { write, offset } = committed
     const { confirm, timeoutMs } = write.sink
-    const copies = logs.copies.ofCommit(topic)
     // A sole voter commits only what a witness has too.
-    if (confirm === 'auto') this.#onDone(write, offset, Math.max(copies, logs.copies.least >> 1))
-    else if (confirm <= copies) this.#onDone(write, offset, copies)
+    if (confirm === 'auto') this.#onDone(committed, Math.max(copies, logs.copies.least >> 1))
+    else if (confirm <= copies) this.#onDone(committed, copies)
     else
-      logs.copies.reach(topic, { end: offset + 1, count: confirm + 1, timeoutMs }).then(
-        () => this.#onDone(write, offset, confirm),
-        (error) => this.#onFailed(write, error),
+      logs.copies.reach(topic, { end: offset + committed.count, count: confirm + 1, timeoutMs }).then(
+        () => this.#onDone(committed, confirm),
+        (error) => this.#onFailed(write, error, committed),
       )
   }
 
-  #onDone({ sink, records, bytes, from }: Write, offset: number, copies: number): void {
+  #onDone({ write: { sink, from }, offset, count, bytes }: Committed, copies: number): void {
     this.#release(bytes)
-    this.#logs.topics.traffic.of('queue', this.#name).add('stored', records.length)
+    this.#logs.topics.traffic.of('queue', this.#name).add('stored', count)
     const { feed } = this.#log as QueueLog
-    sink.onDone({ feed, seq: offset + 1, index: offset, copies }, records.length, bytes, from)
+    sink.onDone({ feed, seq: offset + 1, index: offset, copies }, count, bytes, from)
   }
 
-  #onFailed({ sink, records, bytes, from }: Write, error: unknown): void {
+  #onFailed(
+    write: Write,
+    error: unknown,
+    { count, bytes } = { count: write.records.length, bytes: write.bytes },
+  ): void {
     this.#release(bytes)
-    sink.onFailed(records.length, bytes, isError(error, 'BacklogFull') ? tooLong(this.#name) : error, from)
+    write.sink.onFailed(count, bytes, isError(error, 'BacklogFull') ? tooLong(this.#name) : error, write.from)
   }
 
   #release(bytes: number): void {
@@ -150,4 +196,8 @@ export class LogWriter implements RecordWriter {
     if (this.#waiting.length > 0) this.#pass()
     this.#change.wake()
   }
+}
+
+function continues({ write: first, offset, count }: Committed, next: Write, nextOffset: number): boolean {
+  return next.isAlike && next.sink === first.sink && next.from === first.from + count && nextOffset === offset + count
 }

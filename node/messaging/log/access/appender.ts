@@ -51,6 +51,14 @@ export interface AppenderOptions {
 
 type Expect = number | null | undefined
 
+/** Gets the result of one record. It is called during the appender's own work, so it must not call the appender. */
+export interface Outcome {
+  resolve(offset: number): void
+  reject(error: unknown): void
+}
+
+type Terms = Pick<Pending, 'last' | 'timeoutMs'> & Partial<Pick<Pending, 'expect' | 'isForced' | 'turn'>>
+
 interface Pending {
   readonly record: Omit<RecordInput, 'time'>
   readonly expect: Expect
@@ -65,8 +73,7 @@ interface Pending {
   readonly timeoutMs: number
   /** How often the record was sent. After the first time, a leader may have appended it. */
   sends: number
-  resolve(offset: number): void
-  reject(error: unknown): void
+  readonly outcome: Outcome
 }
 
 /** The maximum number of records in one request to the leader. The value is an estimate. */
@@ -141,36 +148,34 @@ export class Appender {
   /** Appends messages of a queue atomically, and resolves with the first offset. The caller enforces the limits. */
   send(records: readonly RecordInput[], timeoutMs: number, isForced: boolean): Promise<number> {
     const last = this.#next + records.length - 1
-    if (records.length === 1) return this.#enqueue(records[0] as RecordInput, { last, timeoutMs, isForced })
     const all = records.map((record) => this.#enqueue(record, { last, timeoutMs, isForced }))
     return Promise.all(all).then(([first]) => first as number)
   }
 
-  #enqueue(
-    record: Omit<RecordInput, 'time'>,
-    { expect, last, timeoutMs, isForced = false, turn }: Pick<Pending, 'last' | 'timeoutMs'> & Partial<Pending>,
-  ): Promise<number> {
-    if (this.#failure !== undefined) return Promise.reject(this.#failure.error)
+  /** Like `send` for one message, without the cost of a promise. */
+  sendOne(record: RecordInput, timeoutMs: number, isForced: boolean, outcome: Outcome): void {
+    this.#add(record, { last: this.#next, timeoutMs, isForced }, outcome)
+  }
+
+  #enqueue(record: Omit<RecordInput, 'time'>, terms: Terms): Promise<number> {
+    const outcome = Promise.withResolvers<number>()
+    this.#add(record, terms, outcome)
+    return outcome.promise
+  }
+
+  #add(record: Omit<RecordInput, 'time'>, terms: Terms, outcome: Outcome): void {
+    if (this.#failure !== undefined) {
+      outcome.reject(this.#failure.error)
+      return
+    }
+    const { expect, last, timeoutMs, isForced = false, turn } = terms
     const now = this.#options.clock.now()
     if (this.#pending.size === 0) this.#answeredAt = now
     // Records that must be appended atomically share one deadline.
     const before = this.#pending.get(this.#next - 1)
     const endsAt = before?.last === last ? before.endsAt : now + timeoutMs
-    return new Promise((resolve, reject) => {
-      this.#pending.set(this.#next++, {
-        record,
-        expect,
-        last,
-        isForced,
-        turn,
-        endsAt,
-        timeoutMs,
-        sends: 0,
-        resolve,
-        reject,
-      })
-      this.#flushSoon()
-    })
+    this.#pending.set(this.#next++, { record, expect, last, isForced, turn, endsAt, timeoutMs, sends: 0, outcome })
+    this.#flushSoon()
   }
 
   onOutcomes(outcomes: readonly AppendOutcome[]): void {
@@ -192,12 +197,12 @@ export class Appender {
       this.#pending.delete(outcome.number)
       // The leader may still accept a later copy of the block, so the outcome is unknown.
       if (isOutOfOrder && pending.sends > 1) this.#gapsBefore = this.#next
-      if ('offset' in outcome) pending.resolve(outcome.offset)
+      if ('offset' in outcome) pending.outcome.resolve(outcome.offset)
       else if (isOutOfOrder && (outcome.number < this.#gapsBefore || this.#options.clock.now() < this.#gapsUntil))
-        pending.reject(this.#timeout(pending, 'lacks an earlier batch'))
-      else if ('refusal' in outcome) pending.reject(errorOf(outcome.refusal))
-      else if ('closure' in outcome) pending.reject(this.#closed(pending, outcome.closure))
-      else pending.reject(this.#conflict(pending, outcome.conflict))
+        pending.outcome.reject(this.#timeout(pending, 'lacks an earlier batch'))
+      else if ('refusal' in outcome) pending.outcome.reject(errorOf(outcome.refusal))
+      else if ('closure' in outcome) pending.outcome.reject(this.#closed(pending, outcome.closure))
+      else pending.outcome.reject(this.#conflict(pending, outcome.conflict))
     }
     this.#options.onCommitted(last + 1)
     this.#room.wake()
@@ -226,7 +231,7 @@ export class Appender {
       for (const [number, pending] of this.#pending) {
         if (pending.sends > 0) continue
         this.#pending.delete(number)
-        pending.reject(this.#options.noMajority())
+        pending.outcome.reject(this.#options.noMajority())
       }
     }
     if (this.#pending.size < before) this.#gapsUntil = now + limits.confirmTimeoutMs
@@ -245,7 +250,7 @@ export class Appender {
   close(error: unknown): void {
     this.#failure = { error }
     this.#room.wake()
-    for (const { reject } of this.#pending.values()) reject(error)
+    for (const { outcome } of this.#pending.values()) outcome.reject(error)
     this.#pending.clear()
   }
 
@@ -260,7 +265,7 @@ export class Appender {
       stopped.add(sender)
       this.#pending.delete(number)
       const reason = isOverdue ? undefined : 'did not commit an earlier record in time'
-      pending.reject(pending.sends > 0 ? this.#timeout(pending, reason) : this.#options.noMajority())
+      pending.outcome.reject(pending.sends > 0 ? this.#timeout(pending, reason) : this.#options.noMajority())
     }
   }
 
