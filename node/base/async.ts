@@ -118,3 +118,14 @@ export function lingering<T>(work: Promise<T>, onHurry: () => unknown): Promise<
 export function hurry(work: Promise<unknown>): void {
   hurries.get(work)?.()
 }
+
+/** Runs `act` for each item, `width` at a time. After a failure, it begins no further item, and awaits the others. */
+export async function inParallel<T>(items: Iterable<T>, width: number, act: (item: T) => Promise<void>): Promise<void> {
+  const waiting = Iterator.from(items)
+  const errors: unknown[] = []
+  const work = async (): Promise<void> => {
+    for (let next = waiting.next(); !next.done && errors.length === 0; next = waiting.next()) await act(next.value)
+  }
+  await Promise.all(Array.from({ length: width }, () => work().catch((error) => errors.push(error))))
+  if (errors.length > 0) throw errors[0]
+}

@@ -9,6 +9,7 @@
  * Each step can be repeated, and the control topics stay as they are, so a kill at any point loses nothing.
  */
 
+import { inParallel } from '../base/async.ts'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock, Timer } from '../base/ports.ts'
@@ -261,7 +262,7 @@ export class Import implements StoredQueues, Importer {
     await this.#importAll(pending.filter(isDue))
     const held = logs.catalog.all().filter(({ name, group }) => !group && placement.openedLog(name)?.records)
     const unmoved = held.filter(({ name }) => this.holdsMessages(name))
-    await inParallel(unmoved, (log) =>
+    await inParallel(unmoved, importsAtOnce, (log) =>
       this.#free(log.name).catch(clock.tasks.reporting('free a topic', operatingErrors)),
     )
     const state = this.#state as string
@@ -272,7 +273,7 @@ export class Import implements StoredQueues, Importer {
 
   async #importAll(names: readonly TopicName[]): Promise<void> {
     const onFailed = this.#options.clock.tasks.reporting('import a queue or group', operatingErrors)
-    await inParallel(names, (name) => this.#import(name).catch(onFailed))
+    await inParallel(names, importsAtOnce, (name) => this.#import(name).catch(onFailed))
   }
 
   async #import(name: TopicName): Promise<void> {
@@ -303,12 +304,4 @@ export class Import implements StoredQueues, Importer {
 
 function controlOf(queue: TopicName): TopicName {
   return queueNameOf(queue, queue === schedulesTopic ? '_schedule' : queueGroup)
-}
-
-async function inParallel<T>(items: readonly T[], act: (item: T) => Promise<void>): Promise<void> {
-  const next = items.values()
-  const work = async (): Promise<void> => {
-    for (const item of next) await act(item)
-  }
-  await Promise.all(Array.from({ length: importsAtOnce }, work))
 }

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
-import { Serial, waitAtMost } from '../../node/base/async.ts'
+import { inParallel, Serial, waitAtMost } from '../../node/base/async.ts'
 import { bisect } from '../../node/base/wire/bisect.ts'
 import { handClock } from '../helper/clock.ts'
 import { suite } from '../helper/suite.ts'
@@ -40,6 +40,17 @@ test('a binary search finds every boundary, also beyond 32 bits', () => {
           bisect(from, to, (at) => at < first),
           first,
         )
+})
+
+test('after a failure, parallel work begins no further item, and awaits the running ones', async () => {
+  const ended = []
+  const act = async (item) => {
+    if (item === 2) throw new Error('failed')
+    await turn()
+    ended.push(item)
+  }
+  assert.is(await inParallel([1, 2, 3, 4], 2, act).catch(({ message }) => message), 'failed')
+  assert.equal(ended, [1])
 })
 
 test.run()

@@ -128,4 +128,6 @@ export const storeLimits = {
   feedsPerTopicMax: 100_000,
   /** The maximum number of topics that a peer stores. Further topics are refused. */
   topicsMax: 100_000,
+  /** How many topics a start opens at once, so that their reads and syncs overlap. */
+  topicsOpenedAtOnce: 8,
 } as const

@@ -3,7 +3,7 @@
  * later. A checkpoint syncs them, and then removes the journal's file. See docs/internals/store.md, "The journal".
  */
 
-import { Serial, Wakeup } from '../../base/async.ts'
+import { inParallel, Serial, Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Disk, DiskFile, Timer, WriteOptions } from '../../base/ports.ts'
 import { diskErrors, expecting, isSystemError } from '../../base/tasks.ts'
@@ -267,11 +267,9 @@ export class Journal {
 }
 
 async function flushAll(segments: ReadonlySet<UnsyncedSegment>): Promise<boolean> {
-  const waiting = segments.values()
   let isSynced = true
-  const keepFlushing = async () => {
-    for (const segment of waiting) if (!(await segment.flush())) isSynced = false
-  }
-  await Promise.all(Array.from({ length: flushesAtOnce }, keepFlushing))
+  await inParallel(segments, flushesAtOnce, async (segment) => {
+    if (!(await segment.flush())) isSynced = false
+  })
   return isSynced
 }

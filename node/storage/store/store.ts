@@ -11,6 +11,7 @@
  * See docs/internals/store.md, "Files on disk", "Writing and syncing" and "Damage and repair".
  */
 
+import { inParallel } from '../../base/async.ts'
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Ports, StateDb } from '../../base/ports.ts'
@@ -140,14 +141,14 @@ class SegmentStore implements Store {
 
   async openAll(hasJournal: boolean): Promise<void> {
     const isUnsure = hasJournal && (await this.#journal.recover())
-    for (const topic of await topicsOf(this.#ports.disk)) {
+    await inParallel(await topicsOf(this.#ports.disk), limits.topicsOpenedAtOnce, async (topic) => {
       // A damaged entry no longer says whose records it held.
       if (isUnsure) this.found.push({ topic, file: journalFolder, position: 0, bytes: 0, kind: 'torn-end', isUnsure })
       await this.open(topic).catch((error) => {
         if (!isError(error, 'FolderInvalid')) throw error
         this.found.push({ topic, file: error.data.folder, position: 0, bytes: 0, kind: 'misplaced' })
       })
-    }
+    })
     await this.space.measure()
     this.scrubbed = this.#scrub([...this.#logs.values()])
   }
