@@ -260,8 +260,9 @@ export class QueueCatalog {
   async #createDurable(stored: TopicName, declaration: Declaration): Promise<BrokerQueue> {
     const { rules, protocol, settings } = declaration
     const { catalog, usage } = this.#parts.queues.rules
-    await this.#parts.queues.create(stored)
-    await catalog.declare(stored, rules, protocol, JSON.stringify(settings))
+    await this.#parts.queues.createWith(stored, () =>
+      catalog.declare(stored, rules, protocol, JSON.stringify(settings)),
+    )
     usage.touch(stored)
     return this.#durableQueue(stored)
   }

@@ -138,7 +138,8 @@ export class RegistryExchange {
    * `limits.registryTellMs` at the latest.
    */
   async publish(entry: Entry, first?: () => Promise<void> | undefined): Promise<void> {
-    this.#spread([entry])
+    // The entries that were written together share a message.
+    if (this.#unsent.get(entry.name) === entry) this.flush()
     // Wait only for friends that have sent a fingerprint.
     const asked = this.#options.links().filter((link) => this.#friendAt(link).print !== undefined)
     // Also accept a pong as confirmation, because the fingerprints may never match while other entries are being

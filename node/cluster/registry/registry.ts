@@ -163,7 +163,8 @@ export class Registry {
 
   /** Yields the names of the live entries that begin with `prefix`. */
   *names(prefix: string): Generator<string> {
-    for (const [name, entry] of this.#table.live) if (name.startsWith(prefix) && !this.#malformed.has(entry)) yield name
+    for (const entry of this.#table.liveAround(prefix))
+      if (entry.name.startsWith(prefix) && !this.#malformed.has(entry)) yield entry.name
   }
 
   /** Yields the live entries in these buckets, except the entries that are withheld from friends (see `contact.ts`). */

@@ -5,6 +5,7 @@
  */
 
 import { diskErrors, expecting } from '../../base/tasks.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { bucketCount, bucketOf, mixInto, printBytes, totalOf } from './buckets.ts'
 import { type Entry, printOf } from './entry.ts'
 import type { EntryKinds } from './kind.ts'
@@ -14,6 +15,8 @@ export class EntryTable {
   readonly #stored: StoredEntries
   readonly #kinds: EntryKinds
   readonly #live = new Map<string, Entry>()
+  /** The live entries by the first segment of their names. */
+  readonly #byFolder = new Map<string, Map<string, Entry>>()
   /** Maps the name of a deletion entry to the live entries that such a deletion would make obsolete. */
   readonly #byDeletion = new Map<string, Set<Entry>>()
   /**
@@ -41,6 +44,12 @@ export class EntryTable {
 
   get live(): ReadonlyMap<string, Entry> {
     return this.#live
+  }
+
+  /** Returns live entries, which include all whose names begin with `prefix`. */
+  liveAround(prefix: string): Iterable<Entry> {
+    const folder = folderOf(prefix)
+    return (folder === '' ? this.#live : this.#byFolder.get(folder))?.values() ?? []
   }
 
   get withheld(): ReadonlySet<Entry> {
@@ -78,6 +87,7 @@ export class EntryTable {
       return
     }
     this.#live.set(entry.name, entry)
+    getOrAdd(this.#byFolder, folderOf(entry.name), () => new Map()).set(entry.name, entry)
     this.liveBytes += entry.bytes.length
     for (const name of this.#kinds.deletionsOf(entry))
       this.#byDeletion.set(name, (this.#byDeletion.get(name) ?? new Set<Entry>()).add(entry))
@@ -91,6 +101,9 @@ export class EntryTable {
       this.endedCount--
       return
     }
+    const folder = this.#byFolder.get(folderOf(entry.name))
+    folder?.delete(entry.name)
+    if (folder?.size === 0) this.#byFolder.delete(folderOf(entry.name))
     this.liveBytes -= entry.bytes.length
     for (const name of this.#kinds.deletionsOf(entry)) {
       const entries = this.#byDeletion.get(name)
@@ -119,4 +132,8 @@ export class EntryTable {
     this.#total = undefined
     mixInto(this.prints, bucketOf(entry.name), printOf(entry))
   }
+}
+
+function folderOf(name: string): string {
+  return name.slice(0, name.indexOf('/') + 1)
 }

@@ -157,6 +157,13 @@ export class View {
     return refreshing
   }
 
+  /** Fetches the registry from a friend, unless this peer has done so before and can rely on the next barrier. */
+  async beforeBarrier(): Promise<void> {
+    const { joined, exchange } = this.#options
+    await joined()
+    if (!this.isStrict || !exchange.wasEverLevel) await exchange.level()
+  }
+
   /** Call this before reporting that something does not exist. */
   lookUp(): Promise<void> | undefined {
     return this.barrier() ?? this.refresh()

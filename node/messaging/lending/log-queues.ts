@@ -12,6 +12,7 @@
 import { waitAtMost } from '../../base/async.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { Listeners } from '../../base/listeners.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import type { ConsumeOptions } from '../../base/types/group.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
@@ -38,6 +39,8 @@ export class LogQueues {
   readonly leaders: Leaders
   /** For each queue, the last send that waits for the queue to open. */
   readonly turns = new Map<TopicName, Promise<unknown>>()
+  /** Called when a queue has got its log, which may have no leader yet. */
+  readonly logListeners = new Listeners<TopicName>()
   isDraining = false
   readonly #logs: LeaderContext & ClientContext
   readonly #host: QueueHost
@@ -229,6 +232,7 @@ export class LogQueues {
     if (this.catalog.find(log.name) !== log) return
     if (this.#waiting.has(log.name)) this.open(log.name)
     this.#host.onLog(log)
+    this.logListeners.call(log.name)
     if (this.#host.subscribed().has(log.name)) this.#announceReader(log.name)
   }
 

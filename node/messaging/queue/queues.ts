@@ -118,6 +118,20 @@ export class Queues {
     return getOrAdd(this.#creating, name, () => this.#create(name, wanted).finally(() => this.#creating.delete(name)))
   }
 
+  /**
+   * Like `create`. Calls `storeSettings` once the name is decided, so that one sync stores the settings and the log's
+   * entry. A peer that is the whole majority does not wait for the log's first batch, because a start would write it.
+   */
+  async createWith(name: TopicName, storeSettings: () => Promise<void>): Promise<void> {
+    const named = Promise.withResolvers<void>()
+    const off = this.logs.logListeners.add(name, named.resolve)
+    const creating = this.create(name)
+    await Promise.race([creating, named.promise]).finally(off)
+    const { view, clock } = this.#options
+    const founding = view.isStrict ? creating : clock.tasks.run('create a queue', creating, operatingErrors)
+    await Promise.all([founding, storeSettings()])
+  }
+
   /** Stores the settings that an application has given. Returns undefined if the queue has them already. */
   apply(queue: LogQueue, asked: QueueRulesChange): Promise<void> | undefined {
     const known = this.#asked.get(queue)
@@ -268,8 +282,8 @@ export class Queues {
   }
 
   async #create(name: TopicName, { isFifo = false, group }: Partial<QueueKind>): Promise<LogQueue> {
-    const { registryFetched, stored, placement, topicRegistry } = this.#options
-    await registryFetched()
+    const { view, stored, placement, topicRegistry } = this.#options
+    await view.beforeBarrier()
     const earlier = this.logs.has(name) ? undefined : await stored().describe(name, group)
     // The settings come first, so that the leader never acts on the defaults.
     if (earlier !== undefined && Object.keys(earlier.rules).length > 0)

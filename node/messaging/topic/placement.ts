@@ -4,11 +4,12 @@
  * See docs/internals/topics.md, "Placement".
  */
 
+import { inParallel } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { StateDb, Timer } from '../../base/ports.ts'
 import { diskErrors, expecting, operatingErrors, type Tasks } from '../../base/tasks.ts'
 import type { PeerId, TopicName, TopicStatus } from '../../base/types.ts'
-import { passingKindOf } from '../../base/wire/topic.ts'
+import { isLogTopic, passingKindOf } from '../../base/wire/topic.ts'
 import { parentOf, type TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { Friends } from '../../network/friends/friends.ts'
 import type { Presence } from '../../network/presence/presence.ts'
@@ -63,6 +64,8 @@ const leftOverMs = 10_000
  * its presence card is delayed for longer than this anyway.
  */
 const announceMs = 20
+/** Voters know each other without presence cards, so a series of new logs is announced only this often. */
+const announceLogsMs = 1_000
 /** How often we ask keepers to carry the topics that they would not find by themselves. */
 const unlistedCheckMs = 30_000
 /** The key prefix of carried topics in the state database. The value says whether this is a requested extra replica. */
@@ -88,6 +91,8 @@ export class ReplicaPlacement {
   readonly #timers: readonly Timer[]
   #checkTimer: Timer | undefined
   #announceTimer: Timer | undefined
+  /** Runs for `announceLogsMs` after a log was announced. */
+  #logsPause: { timer: Timer; hasNews: boolean } | undefined
   readonly #offPresence: () => void
   #closed = false
   #endFullWarning: (() => void) | undefined
@@ -134,13 +139,13 @@ export class ReplicaPlacement {
       marks.set(key.slice(carryPrefix.length), mark)
     for await (const key of db.keys({ gte: offsetsPrefix, lt: `${offsetsPrefix}\uffff` }))
       this.#withOffsets.add(key.slice(offsetsPrefix.length))
-    for (const topic of this.#options.store.topics()) {
+    await inParallel(this.#options.store.topics(), limits.topicsOpenedAtOnce, async (topic) => {
       const mark = marks.get(topic)
       if (mark !== undefined) await (mark.length > 0 ? this.carryExtraCopy(topic) : this.carry(topic, 'keeper'))
       // We published to this topic in an earlier run, and may hold the only copy. `#check` looks for carriers once
       // other peers are known.
       else if ((await this.openLog(topic)).batches > 0) this.#wantCopies(topic, 1)
-    }
+    })
   }
 
   /** Opens the topic's log for publishing. Other peers can fetch from it, but this call fetches nothing into it. */
@@ -163,7 +168,8 @@ export class ReplicaPlacement {
     held.because = held.because.concat(because)
     if (isFirst && !this.#closed) {
       this.#options.sync.carry(held.log)
-      this.#announceSoon()
+      if (isLogTopic(topic)) this.#announceLogs()
+      else this.#announceSoon()
       this.#options.onCarrying(topic, because)
       // If this write fails, as on a full disk, the next run merely offers the topic to its keepers.
       await this.#options.store.state.put(`${carryPrefix}${topic}`, mark).catch(expecting(...diskErrors))
@@ -309,6 +315,7 @@ export class ReplicaPlacement {
     for (const timer of this.#timers) timer.cancel()
     this.#checkTimer?.cancel()
     this.#announceTimer?.cancel()
+    this.#logsPause?.timer.cancel()
     this.#offPresence()
     await Promise.allSettled([...this.#opening.values(), ...this.#removing.values()])
     await this.unsent.save()
@@ -333,6 +340,20 @@ export class ReplicaPlacement {
       })
     this.#opening.set(topic, opening)
     return opening.finally(() => this.#opening.delete(topic))
+  }
+
+  #announceLogs(): void {
+    if (this.#logsPause !== undefined) {
+      this.#logsPause.hasNews = true
+      return
+    }
+    const timer = this.#options.clock.after(announceLogsMs, () => {
+      const hasNews = this.#logsPause?.hasNews
+      this.#logsPause = undefined
+      if (hasNews) this.#announceLogs()
+    })
+    this.#logsPause = { timer, hasNews: false }
+    this.#announceSoon()
   }
 
   #announceSoon(): void {

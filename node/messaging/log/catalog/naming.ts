@@ -42,7 +42,8 @@ export class Naming {
     const { entries, waits, me } = this.#options
     // Look for the log in the registry before claiming the name. A stored log may have no claim, so our claim could
     // succeed although the log exists.
-    await this.#fetch(name)
+    await this.#options.view.beforeBarrier()
+    await this.#awaitFetch(name)
     for (;;) {
       if (waits.isClosed) throw closedError()
       const known = entries.find(name)
@@ -65,8 +66,11 @@ export class Naming {
    * `ReadTimeout`.
    */
   async lookUp(name: string): Promise<LogEntry> {
-    const { entries, waits } = this.#options
-    if (!(await waits.until(() => entries.find(name) !== undefined, limits.logKnownMs))) await this.#fetch(name)
+    const { entries, waits, registryFetched } = this.#options
+    if (!(await waits.until(() => entries.find(name) !== undefined, limits.logKnownMs))) {
+      await registryFetched()
+      await this.#awaitFetch(name)
+    }
     if (waits.isClosed) throw closedError()
     const entry = entries.find(name)
     if (entry !== undefined) return entry
@@ -115,12 +119,11 @@ export class Naming {
 
   /**
    * Waits until the log is in our registry, or until this peer has finished fetching the registry after start-up.
-   * Rejects with `ReadTimeout` if neither happens in time.
+   * Rejects with `ReadTimeout` if neither happens in time. The caller must have waited for the first connection,
+   * because `awaited` is empty while this peer has no friend.
    */
-  async #fetch(name: string): Promise<void> {
-    const { entries, waits, registryFetched, awaited } = this.#options
-    // Wait for the first connection, because `awaited` is empty while this peer has no friend.
-    await registryFetched()
+  async #awaitFetch(name: string): Promise<void> {
+    const { entries, waits, awaited } = this.#options
     const isKnown = () => entries.find(name) !== undefined || awaited().length === 0
     if ((await waits.until(isKnown, limits.confirmTimeoutMs)) || waits.isClosed) return
     const message = `cannot tell yet whether log ${name} exists, because this peer is still fetching the cluster's metadata. Try again`
@@ -136,6 +139,7 @@ export class Naming {
     if (name.includes('@')) throw new GrapevineError('NoLog', `there is no log ${name}`, { log: name })
     // The sole arbiter of a pair could otherwise decide without the other member.
     await this.#options.view.barrier()
+    if (entries.find(name) !== undefined) return undefined
     const isRecreated = (await entries.wasUsed(name)) || undefined
     const value = entries.draft({ ...settings, id, name, creator: me(), created: clock.now(), isRecreated })
     const isObsolete = (signed: string) => this.#isDeleted(signed)

@@ -4,6 +4,7 @@ import { waitAtMost } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import type { PeerId, TopicName } from '../../../base/types.ts'
 import type { Presence } from '../../../network/presence/presence.ts'
+import { founderOf } from '../catalog/entries.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import { isSameSet } from '../placement/placements.ts'
 import type { Partition } from '../replica/partition.ts'
@@ -84,7 +85,7 @@ export class Leaders {
     }
     // A peer can store a partition's batches without having a replica open, and such a peer does not respond. So ask
     // the last known voters too, and other carriers each time.
-    const voters = (this.remoteViews.get(topic)?.voters ?? []).map(peerOf)
+    const voters = (this.remoteViews.get(topic)?.voters ?? this.#founderOf(topic)).map(peerOf)
     const carriers = this.#presence.carriersOf(topic)
     const first = Math.floor(this.#logs.clock.now() / limits.logTickMs) % Math.max(1, carriers.length)
     const some = [...carriers.slice(first), ...carriers.slice(0, first)].slice(0, limits.carrierFriendsMin)
@@ -92,6 +93,13 @@ export class Leaders {
       const replica = this.#logs.remotes?.replicaOf(peer)
       if (replica === undefined || !this.#logs.remotes?.send(replica, topic, { type: 'ask' })) friends.reach(peer)
     }
+  }
+
+  /** Presence cards may not list a new partition yet. Returns nothing if they do, or if this peer is the founder. */
+  #founderOf(topic: TopicName): ReplicaId[] {
+    const entry = this.#presence.carriersOf(topic).length === 0 ? this.#logs.entries.ofTopic(topic) : undefined
+    const founder = entry && founderOf(entry, topic)
+    return founder === undefined || peerOf(founder) === peerOf(this.#logs.me) ? [] : [founder]
   }
 
   /** Looks for a leader that this peer cannot reach. */

@@ -1,0 +1,60 @@
+/** A confirmed declaration lasts, although its steps overlap. */
+import * as assert from 'uvu/assert'
+import { openAmqp } from '../../../node/streams.ts'
+import { AmqpClient } from '../../../sim/workload/gateway/amqp-client.ts'
+import { on, withMesh } from '../../cluster/claim/mesh.ts'
+import { suite } from '../../helper/suite.ts'
+import { random } from '../simulated.ts'
+
+const test = suite('declaring queues')
+
+async function declare(host, ...queues) {
+  const { listener } = await on(host, (peer) => openAmqp({ peer }))
+  const client = await on(host, () => AmqpClient.connect((stream) => listener.accept(stream), random))
+  for (const queue of queues)
+    await on(host, () => client.call('queue.declare', { queue, durable: true, arguments: { 'x-max-length': 7 } }))
+}
+
+async function assertWorks(host, name) {
+  const listed = (await on(host, (peer) => peer.queues())).find((each) => each.name === name)
+  assert.is(listed?.settings.maxLength, 7)
+  await on(host, (peer) => peer.queue(name).send('job'))
+  const [record] = await on(host, (peer) => peer.queue(name).receive({ waitMs: 20_000 }))
+  assert.is(record.value, 'job')
+}
+
+for (const seed of [1, 2, 3, 4, 5]) {
+  test(`a single peer that loses power at the confirmation has the queue, seed ${seed}`, () =>
+    withMesh(
+      1,
+      async ({ hosts: [host] }) => {
+        await declare(host, 'jobs')
+        host.crash('power')
+        await host.start()
+        await assertWorks(host, 'jobs')
+      },
+      { seed },
+    ))
+
+  test(`two of three peers serve the queue of a peer that has died at the confirmation, seed ${seed}`, () =>
+    withMesh(
+      3,
+      async ({ hosts: [host, other], world }) => {
+        await declare(host, 'first', 'jobs')
+        host.crash('power')
+        await world.sleep(10_000)
+        await assertWorks(other, 'jobs')
+      },
+      { seed },
+    ))
+}
+
+test('a peer without a replica reaches a queue that no presence card lists yet', () =>
+  withMesh(5, async ({ hosts }) => {
+    await declare(hosts[0], 'first', 'jobs')
+    const began = Date.now()
+    await Promise.all(hosts.map((host) => on(host, (peer) => peer.queue('jobs').send('job'))))
+    assert.ok(Date.now() - began < 500, `${Date.now() - began} ms of virtual time`)
+  }))
+
+test.run()
