@@ -1,23 +1,20 @@
 /** Implements subjects over the local API. */
 
-import { Serial } from '../base/async.ts'
 import type { SubjectValue } from '../base/types.ts'
 import { errorOf } from '../gateway/http/failures.ts'
-import { base64Of } from '../gateway/http/value.ts'
 import type { SubjectBackend, SubscribeRequest } from '../messaging/subject/public-subjects.ts'
 import type { OpenSubscription, SubscriptionEvents } from '../messaging/subject/public-subscription.ts'
 import type { RemoteOwner } from './owner.ts'
 import { connectionClosed, connectionLost } from './socket.ts'
 import { Stream } from './stream.ts'
+import { SubjectPublisher } from './subject-publisher.ts'
 
 export function remoteSubjects(owner: RemoteOwner, namespace: string): SubjectBackend {
-  /**  Concurrent HTTP requests would lose their order. */
-  const publishes = new Serial()
+  const publisher = new SubjectPublisher(owner.link, namespace)
   return {
     async publish(subject, value, options) {
       owner.assertOpen()
-      const body = { namespace, subject, value: base64Of(value), encoding: 'base64' as const, ...options }
-      await owner.track(publishes.run(() => owner.link.ask('POST /v1/subject/publish', body)))
+      await owner.track(publisher.publish(subject, value, options))
     },
     open: (request, events) => new RemoteSubscription(owner, { ...request, namespace }, events),
     retained: async (filter, max) =>

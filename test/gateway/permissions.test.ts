@@ -74,6 +74,7 @@ function inputOf({ body, query }: Definition, route: string, partition: string):
     ...{ name: route === 'GET /v1/namespace' ? 'shop' : orders, subject: 'a', filter: 'a', id: 'vhost-shop.id' },
     ...{ to: orders, of: `queue/${orders}`, options: {}, message: { queue: orders }, send: [{ queue: orders }] },
     ...(route.includes('producer') && { partition, partitions: [partition] }),
+    ...(route.includes('subject') && { send: [{ subject: 'a' }] }),
     ...('group' in properties && { queue: undefined }),
     ...('group' in properties && 'topic' in properties && { log: undefined }),
   }

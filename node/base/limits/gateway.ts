@@ -86,6 +86,8 @@ export const gatewayLimits = {
   historyEventsMax: 500,
   /** The maximum size of a request body, which is enough for the largest record in base64. */
   apiBodyBytesMax: 22 * MiB,
+  /** The messages of one request to publish to subjects. A larger request is refused. */
+  apiSubjectMessagesMax: 1_000,
   /** The total size of the values in one response from a queue, before base64. A larger value is sent on its own. */
   apiAnswerBytes: 16 * MiB,
 

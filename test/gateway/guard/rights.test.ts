@@ -75,6 +75,41 @@ test('a Pulsar topic is created on first use only with the permission configure'
   await client.producer('ann-news')
 })
 
+test('messages for subjects that share a request keep their order, and fail one by one', async ({ use }) => {
+  const { peer, gateway } = await start(use, { ann: { ...everything, write: '^(?!secret)' } }, jobs)
+  await peer.subjects().bind('jobs', '#')
+  const client = use(await connectPeer({ api: gateway.address, user: 'ann', password: 'secret' }))
+  const subjects = client.subjects()
+  const publishAll = (messages) => Promise.all(messages.map((each) => outcomeOf(subjects.publish(...each))))
+  const huge = { headers: { large: 'x'.repeat(limits.headerBytesMax) } }
+  const refused = await publishAll([
+    ['a', 1],
+    ['b', 2],
+    ['secret', 0],
+    ['a', 3],
+  ])
+  const failed = await publishAll([
+    ['a', 4],
+    ['b', 5],
+    ['a', 0, huge],
+    ['b', 6],
+  ])
+  for (const outcomes of [refused, failed])
+    assert.equal(
+      outcomes.map((each) => each === 'accepted'),
+      [true, true, false, true],
+      outcomes.join(),
+    )
+  const many = Array.from({ length: 2 * limits.apiSubjectMessagesMax }, (_, at) => 7 + at)
+  await publishAll(many.map((value) => ['a', value]))
+  const values = []
+  for await (const record of peer.queue('jobs').consume({ concurrency: 1_000 })) {
+    record.ack().catch(() => undefined)
+    if (values.push(record.value) === 6 + many.length) break
+  }
+  assert.equal(values, [1, 2, 3, 4, 5, 6, ...many])
+})
+
 test("a user's messages lose the headers that the peer trusts, on every way into a queue", async ({ use }) => {
   const { peer, post, gateway } = await start(use, { ann: everything }, { ...jobs, logs: [{ name: 'events' }] })
   await peer.queue('jobs').bind('all')
@@ -90,6 +125,7 @@ test("a user's messages lose the headers that the peer trusts, on every way into
   await post('ann', 'subject/publish', { subject: 'a', value: '1', headers })
   const client = use(await connectPeer({ api: gateway.address, user: 'ann', password: 'secret' }))
   await client.topic('jobs').publish(1, { headers })
+  await client.subjects().publish('a', 1, { headers })
   await client.log('events').append(1, { headers })
   for await (const record of client
     .log('events')
@@ -99,7 +135,7 @@ test("a user's messages lose the headers that the peer trusts, on every way into
     break
   }
   const queue = peer.queue('jobs', { codec: 'bytes' })
-  await until(async () => (await queue.browse()).length === 8)
+  await until(async () => (await queue.browse()).length === 9)
   for (const { headers } of await queue.browse()) {
     assert.not.match(JSON.stringify(headers), 'forged')
     assert.is(headers.kept, 'yes')

@@ -1,32 +1,46 @@
 /** Defines the routes for subjects. */
+
 import { z } from 'zod'
+import { limits } from '../../../base/limits.ts'
 import type { SubjectBinding, SubjectLogBinding, SubjectSubscriber, SubjectValue } from '../../../base/types.ts'
 import { defaultNamespace, storedNameOf } from '../../../base/wire/namespace.ts'
+import type { Failure } from '../failures.ts'
 import { publishedValue } from '../value.ts'
 import { answer, type Definitions } from './definition.ts'
-import { all, onNamed, readsSubjects, seesNamespace, writesSubject } from './need.ts'
+import { all, onNamed, type Rule, readsSubjects, seesNamespace, writesSubject } from './need.ts'
 
 const inNamespace = z.strictObject({ namespace: z.string().optional() })
 const bindBody = inNamespace.extend({ queue: z.string(), filter: z.string(), where: z.string().optional() })
 const bindLogBody = bindBody.omit({ queue: true }).extend({ log: z.string() })
 const bindsLog = all(readsSubjects, onNamed('write', 'log'), onNamed('configure', 'log'))
-const publishBody = publishedValue(
-  inNamespace.extend({
-    subject: z.string(),
-    value: z.string(),
-    encoding: z.enum(['text', 'base64']).default('text'),
-    headers: z.record(z.string(), z.string()).optional(),
-    retain: z.boolean().optional(),
-    expiresMs: z.number().optional(),
-  }),
-)
+const message = z.strictObject({
+  subject: z.string(),
+  value: z.string(),
+  encoding: z.enum(['text', 'base64']).default('text'),
+  headers: z.record(z.string(), z.string()).optional(),
+  retain: z.boolean().optional(),
+  expiresMs: z.number().optional(),
+})
+const spends: Rule = ({ namespace }, permit) => permit.spend(namespace ?? defaultNamespace)
+const writesEachSubject: Rule = ({ namespace, send }, permit) => {
+  for (const each of [send].flat()) writesSubject({ namespace, subject: Object(each).subject }, permit)
+}
 
 export const subjectApi = {
   'POST /v1/subject/publish': {
     summary: 'Publishes a message to a subject. The value is text or base64.',
-    needs: all(writesSubject, ({ namespace }, permit) => permit.spend(namespace ?? defaultNamespace)),
+    needs: all(writesSubject, spends),
     publishes: true,
-    body: publishBody,
+    body: publishedValue(inNamespace.extend(message.shape)),
+  },
+  'POST /v1/subject/publish-many': {
+    summary: 'Publishes messages to subjects, in order. Each message succeeds or fails by itself.',
+    needs: all(writesEachSubject, spends),
+    publishes: true,
+    body: inNamespace.extend({ send: z.array(publishedValue(message)).min(1).max(limits.apiSubjectMessagesMax) }),
+    answers: answer<{ failed: { at: number; failure: Failure }[] }>(
+      '{ failed }, each with its index in `send` and the failure',
+    ),
   },
   'POST /v1/subject/retained': {
     summary: 'Returns the retained values that match a filter. The values are base64.',

@@ -2,6 +2,7 @@
 
 import type { subjectApi } from '../api/subject.ts'
 import type { ApiBroker } from '../broker.ts'
+import { failureOf } from '../failures.ts'
 import type { Handlers } from '../route.ts'
 import { jsonOf, subjectsOf } from '../subject.ts'
 import { valueBytes } from '../value.ts'
@@ -10,6 +11,17 @@ export function subjectHandlers(broker: ApiBroker): Handlers<typeof subjectApi> 
   return {
     'POST /v1/subject/publish': ({ body: { namespace, subject, value, encoding, ...options } }) =>
       subjectsOf(broker, namespace).publish(subject, valueBytes(value, encoding), options),
+    'POST /v1/subject/publish-many': async ({ body: { namespace, send } }) => {
+      const subjects = subjectsOf(broker, namespace)
+      const outcomes = await Promise.allSettled(
+        send.map(({ subject, value, encoding, ...options }) =>
+          subjects.publish(subject, valueBytes(value, encoding), options),
+        ),
+      )
+      return {
+        failed: outcomes.flatMap((each, at) => ('reason' in each ? { at, failure: failureOf(each.reason) } : [])),
+      }
+    },
     'POST /v1/subject/retained': async ({ body: { namespace, filter, max } }) =>
       (await subjectsOf(broker, namespace).retained(filter, { max })).map(jsonOf),
     'GET /v1/subject/subscribers': ({ query }) => subjectsOf(broker, query.namespace).subscribers(),
