@@ -48,6 +48,7 @@ export class SecondDisk {
     if (!members.isAdmitted) return Number.POSITIVE_INFINITY
     // The returning partner of a lone member has missed records, so its own copy is not enough.
     if (members.aloneMember !== undefined) return members.isGone(members.me) ? 2 : 1
+    if (members.entries.count >= 2) return 2
     if (members.disks.exist) return Math.min(2, Math.max(members.expectedDisks, this.ownDisks + members.disks.others))
     return Math.min(2, Math.max(members.inMemoryCount, Number(members.isJoining)))
   }
@@ -94,7 +95,11 @@ export class SecondDisk {
   advice(silent: readonly PeerId[] = []): string {
     const { members, whyJoining } = this.#options
     if (!members.isAdmitted) return `This peer waits until a member admits it: ${whyJoining()}.`
-    const missing = [...new Set([...members.missing(), ...silent])].filter((peer) => !members.isGone(peer))
+    const isAwaited = (peer: PeerId) => peer !== members.me && !members.isGone(peer)
+    const missing = [...new Set([...members.missing(), ...silent])].filter(isAwaited)
+    // A restored peer cannot know whether the cluster has grown since its backup, so it must not go on by itself.
+    if (missing.length === 0 && silent.includes(members.me))
+      return 'This peer was restored. Start the other members, or run `grapevine log recover` if there are none.'
     const unmet = members.expectedDisks - members.entries.count
     if (missing.length === 0)
       return unmet > 0 ? `The cluster expects ${members.expectedDisks} members with disks: start ${unmet} more.` : ''

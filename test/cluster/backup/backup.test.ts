@@ -100,6 +100,7 @@ test(
 
     await restoreBackup({ file, data: restored })
     const back = (await peerOf(use, { data: restored })).log<string>('prices')
+    assert.match(await back.append('early').catch(({ message }) => message), /was restored.*`grapevine log recover`/)
     await back.recover()
     assert.is((await back.latest('constant'))?.value, 'once')
     for (let number = backedUp - 10; number < backedUp; number++)
