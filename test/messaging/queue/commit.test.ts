@@ -189,7 +189,9 @@ test(
       for (let i = 0; i < 6; i++) await send(large)
       for (const name of ['left', 'right']) assert.is((await drain(b, name)).length, 8)
       await world.sleep(900_000)
-      const inQueues = (await b.topics()).reduce((sum, { bytes }) => sum + bytes, 0)
+      // A queue keeps its last segment.
+      const ofQueues = [...(await b.backUp()).files].filter(([path]) => path.startsWith('topics/=0logs'))
+      const inQueues = ofQueues.reduce((sum, [path, { length }]) => sum + (path.endsWith('.seg') ? length : 0), 0)
       assert.ok((await b.status()).bytes.stored - inQueues < 100_000)
       await a.crash()
       await c.restart()
