@@ -25,6 +25,7 @@ import type {
   ServedProtocol,
   TopicName,
 } from '../base/types.ts'
+import { recordSize } from '../base/wire/body.ts'
 import { defaultNamespace, nameOf, namespaceOf } from '../base/wire/namespace.ts'
 import { logTopicOf } from '../base/wire/topic.ts'
 import type { QueueRegistry } from '../cluster/registry/queues.ts'
@@ -217,13 +218,14 @@ export class Broker {
     return new Destinations(this.#parts, new Guard(anybody, message.namespace)).copiesFor(names, message)
   }
 
-  /** Publishes one message to a subject for the peer itself, as for a will. Rejects with `ConfirmTimeout`. */
+  /** Publishes one message to a subject for the peer itself, as for a will. Rejects like a topic's publish. */
   async publishToSubject(
     namespace: string,
     publication: Publication,
     body: Uint8Array,
     { isExempt = false } = {},
   ): Promise<void> {
+    recordSize({ value: body, key: publication.subject.name, headers: publication.headers })
     const { heldSends } = this.#parts
     const publish = () => this.#publishToSubject(namespace, { ...publication, isExempt }, body)
     if (isExempt || heldSends.isFetching || !heldSends.mustHold({})) return publish()

@@ -100,6 +100,8 @@ test('messages for subjects that share a request keep their order, and fail one 
       [true, true, false, true],
       outcomes.join(),
     )
+  for (const [value, options] of [[0, huge], ['x'.repeat(limits.recordBytesMax - 2)]])
+    assert.is(await subjects.publish('a', value, options).catch(({ code }) => code), 'RecordTooLarge')
   const many = Array.from({ length: 2 * limits.apiSubjectMessagesMax }, (_, at) => 7 + at)
   await publishAll(many.map((value) => ['a', value]))
   const values = []
