@@ -2,6 +2,7 @@
  * Tracks the peer's address, and lets streams wait while the peer is unreachable. A single request fails instead of
  * waiting, because only the caller knows whether a retry is safe.
  */
+import { setMaxListeners } from 'node:events'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { GrapevineError, isError } from '../base/errors.ts'
@@ -9,7 +10,7 @@ import type { Answer, Route, RouteOf, SocketPath } from '../gateway/http/api/api
 import type { Channel, ChannelHandler } from '../gateway/http/channel.ts'
 import { type ApiEndpoint, endpointOf } from './endpoint.ts'
 import type { ConnectionState, LinkOptions } from './link-options.ts'
-import { type Ask, type Asked, askFrame, askJson, askStream, askText, openChannel } from './socket.ts'
+import { type Ask, type Asked, askFrame, askJson, askStream, askText, connectionClosed, openChannel } from './socket.ts'
 import { runTask } from './tasks.ts'
 
 /** Whether the error means that the peer is unreachable or is shutting down, in which case it may be back soon. */
@@ -26,6 +27,7 @@ const pauseMs = { first: 100, last: 2_000 }
 export class Link {
   readonly #options: LinkOptions
   readonly #waiting = new Set<object>()
+  readonly #abandoned = new AbortController()
   #endpoint: ApiEndpoint
   #since = 0
   #isReconnected = false
@@ -33,13 +35,23 @@ export class Link {
   constructor(endpoint: ApiEndpoint, options: LinkOptions) {
     this.#endpoint = endpoint
     this.#options = options
+    setMaxListeners(0, this.#abandoned.signal)
   }
 
   get endpoint(): ApiEndpoint {
     return this.#endpoint
   }
 
-  readonly ask: Ask = (route, ...asked) => this.#orLocatePeer(askJson(this.#endpoint, route, ...asked))
+  readonly ask: Ask = (route, ...[input, signal]) => {
+    // A read has a timeout of its own.
+    const stop = signal ?? (route.startsWith('GET') ? undefined : this.#abandoned.signal)
+    return this.#orLocatePeer(askJson(this.#endpoint, route, ...([input, stop] as Asked<typeof route>)))
+  }
+
+  /** Ends the writes that still await their responses, and refuses further ones. */
+  abandon(): void {
+    this.#abandoned.abort(connectionClosed())
+  }
 
   askFrame<R extends Route>(route: R, ...asked: Asked<R>): Promise<Answer<R> | Buffer> {
     return this.#orLocatePeer(askFrame(this.#endpoint, route, ...asked))

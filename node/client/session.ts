@@ -72,9 +72,11 @@ export class Session {
   async close(): Promise<void> {
     this.#state = 'closed'
     for (const end of this.#work.values()) end?.()
+    const patience = setTimeout(() => this.link.abandon(), limits.confirmTimeoutMs)
     await this.#closeAll()
     this.#open.clear()
     await Promise.allSettled(this.#work.keys())
+    clearTimeout(patience)
   }
 
   async #closeAll(): Promise<void> {
