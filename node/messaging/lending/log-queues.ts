@@ -280,11 +280,17 @@ export class LogQueues {
     for (const { writer, settler } of this.#open.values()) await Promise.all([writer.idle(), settler.done()])
   }
 
-  /** Waits a moment for the settlements that the application has not awaited, unless a drain has waited. */
+  /**
+   * Waits a moment for the settlements that the application has not awaited, unless a drain has waited. The consumers
+   * leave, or their leaders would go on lending to this peer until they miss it.
+   */
   async close(): Promise<void> {
+    const consumers = [...this.#open.values()].flatMap((queue) => [...queue.consumers])
+    for (const consumer of consumers) consumer.end()
     const settling = [...this.#open.values()].flatMap(({ settler }) => settler.done() ?? [])
-    if (settling.length > 0 && !this.isDraining)
-      await waitAtMost(this.#logs.steady, limits.closingHandOverMs, Promise.allSettled(settling))
+    const pending = [...settling, ...consumers.flatMap(({ left }) => left ?? [])]
+    if (pending.length > 0 && !this.isDraining)
+      await waitAtMost(this.#logs.steady, limits.closingHandOverMs, Promise.allSettled(pending))
     for (const queue of this.#open.values()) queue.close(closedError())
     for (const all of this.#consumers.values()) for (const consumer of all) consumer.end()
     for (const writer of this.#waiting.values()) writer.close(closedError())
