@@ -139,7 +139,7 @@ export class RegistryExchange {
    */
   async publish(entry: Entry, first?: () => Promise<void> | undefined): Promise<void> {
     // The entries that were written together share a message.
-    if (this.#unsent.get(entry.name) === entry) this.flush()
+    if (this.#unsent.has(entry.name)) this.flush()
     // Wait only for friends that have sent a fingerprint.
     const asked = this.#options.links().filter((link) => this.#friendAt(link).print !== undefined)
     // Also accept a pong as confirmation, because the fingerprints may never match while other entries are being

@@ -59,7 +59,7 @@ export class Registries {
       clock,
       hybrid: new HybridClock(() => clock.now()),
       kinds: [...topicKinds, queueKind, ...routingKinds],
-      onEntry: () => undefined,
+      onEntry: (entry) => exchange.onEntry(entry),
       onDropped: () => undefined,
       isHere: (peer) => peer === id || [...links].some((link) => link.peer === peer),
       onLimit: (limit, reason) => {
