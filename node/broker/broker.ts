@@ -34,6 +34,7 @@ import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
 import type { Intake } from '../messaging/queue/intake.ts'
 import type { Policy } from '../messaging/queue/policies.ts'
+import type { DeclaredKind } from '../messaging/queue/queues.ts'
 import { changedRules, settingsShape } from '../messaging/queue/rules-change.ts'
 import { Rerouting } from '../messaging/routing/rerouting.ts'
 import type { PassedMessage, SubjectCopy } from '../messaging/routing/subject-copies.ts'
@@ -281,6 +282,11 @@ export class Broker {
   /** Creates the durable queue with this stored name, unless it exists. Rejects with `NoMajority`. */
   async createQueue(queue: TopicName, isFifo: boolean): Promise<void> {
     await this.#parts.queues.create(queue, { isFifo })
+  }
+
+  /** See `Queues.declare`. */
+  createDeclared(queue: TopicName, kind: DeclaredKind, storeSettings: () => Promise<void>): Promise<boolean> {
+    return this.#parts.queues.declare(queue, kind, storeSettings)
   }
 
   /** Makes a queue count towards the quota before its first message. */

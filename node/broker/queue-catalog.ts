@@ -235,9 +235,12 @@ export class QueueCatalog {
       // Start again if a peer has begun to decide whether to delete the queue since we looked it up.
       if (queues.rules.usage.decided(stored) !== undefined) continue
       found?.touch()
-      if (found !== undefined) return { queue: found, isNew: false }
+      const isUnfinished = declaration.kind === 'durable' && queues.rules.catalog.awaitsSettings(stored)
+      if (found !== undefined && !isUnfinished) return { queue: found, isNew: false }
       const queue = await this.#create(name, stored, declaration)
       if (queue !== undefined) return { queue, isNew: true }
+      // The winner's queue exists, however long the race has taken.
+      if (declaration.kind === 'durable') return this.#declare(name, stored, declaration)
       await sleep(clock, lookMs)
     }
     throw this.#guard.refusal('locked', 'queue', name)
@@ -257,12 +260,11 @@ export class QueueCatalog {
     }
   }
 
-  async #createDurable(stored: TopicName, declaration: Declaration): Promise<BrokerQueue> {
+  async #createDurable(stored: TopicName, declaration: Declaration): Promise<BrokerQueue | undefined> {
     const { rules, protocol, settings } = declaration
     const { catalog, usage } = this.#parts.queues.rules
-    await this.#parts.queues.createWith(stored, () =>
-      catalog.declare(stored, rules, protocol, JSON.stringify(settings)),
-    )
+    const storeSettings = () => catalog.declare(stored, rules, protocol, JSON.stringify(settings))
+    if (!(await this.#parts.queues.declare(stored, { declaredBy: protocol }, storeSettings))) return undefined
     usage.touch(stored)
     return this.#durableQueue(stored)
   }

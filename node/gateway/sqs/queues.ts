@@ -156,8 +156,8 @@ export class Queues {
     const known = await this.get(name).catch(expecting(isNoQueue))
     const isOfLink = known?.settings.changedMs === 0 && this.#broker.isLinked(name)
     if (known?.rules.locked || isOfLink) return this.#adopt(known, asked)
-    if (known !== undefined) {
-      // Another peer may be creating the queue at this moment, and its attributes may still be on their way.
+    if (known !== undefined && !this.#catalog.awaitsSettings(name as TopicName)) {
+      // Another peer may just have changed the attributes.
       if (this.#difference(name, asked) !== undefined) await this.#broker.view.refresh()
       const other = this.#difference(name, asked)
       if (other !== undefined) throw existsWithOther(other)
@@ -168,16 +168,19 @@ export class Queues {
     checkTogether({}, asked)
     await this.#checkPolicies(name, asked)
     const release = this.#broker.reserveQueue(name as TopicName)
-    await this.#add(name, asked, tags).finally(release)
+    if (!(await this.#add(name, asked, tags).finally(release))) await this.create(name, asked, tags)
   }
 
-  async #add(name: string, asked: Attributes, tags: Record<string, string>): Promise<void> {
-    await this.#broker.createQueue(name as TopicName, isFifoName(name))
+  /** Resolves with false if another client has created the queue meanwhile. */
+  async #add(name: string, asked: Attributes, tags: Record<string, string>): Promise<boolean> {
     const attributes = withChanges(this.unmet.isStrict ? { SqsManagedSseEnabled: 'false' } : {}, asked)
     const now = this.clock.now()
-    await this.#save(name, { attributes, createdMs: now, changedMs: now, isNew: true }, asked)
+    const save = () => this.#save(name, { attributes, createdMs: now, changedMs: now, isNew: true }, asked)
+    const kind = { isFifo: isFifoName(name), declaredBy: settingsEntry }
+    if (!(await this.#broker.createDeclared(name as TopicName, kind, save))) return false
     if (Object.keys(tags).length > 0) await this.setTags(name, tags)
     await this.#configure(name, coreOptionsOf(name, attributes))
+    return true
   }
 
   /** The creator stores the attributes before the core gets them. It may be between these steps, or have died there. */

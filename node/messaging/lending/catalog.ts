@@ -23,6 +23,8 @@ export interface QueueKind {
   readonly wasClassic: boolean
   /** Set if the queue's topic existed before the log. */
   readonly hadTopic?: true | undefined
+  /** The protocol whose settings the log's creator stores next. */
+  readonly declaredBy?: string | undefined
   readonly group?: GroupEntry | undefined
 }
 
@@ -103,6 +105,10 @@ export class QueueLogs {
     if (others.length > 0) this.#byName.set(log.name, others)
     else this.#byName.delete(log.name)
     return log
+  }
+
+  isCreatedHere(name: TopicName): boolean {
+    return this.find(name)?.entry.creator === this.#logs.me
   }
 
   /** Creates the queue's log, unless it exists. Rejects with `NoMajority`. */

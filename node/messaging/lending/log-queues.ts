@@ -107,6 +107,12 @@ export class LogQueues {
     await this.#host.create(name)
   }
 
+  /** Resolves when the files of a queue that this peer has just created exist. */
+  async whenOpened(name: TopicName): Promise<void> {
+    const log = this.catalog.find(name)
+    if (log?.entry.creator === this.#logs.me) await this.#logs.replicas.open(log.topic, log.entry)
+  }
+
   /** Returns an id for a new consumer. */
   nextSeat(): number {
     return ++this.#seats

@@ -1,5 +1,7 @@
 /** The contract of the replicated log, together with the services that its users share. */
 
+import type { TopicName } from '../../base/types.ts'
+import type { LogEntry } from './catalog/entries.ts'
 import type { Replica, ReplicatedLog } from './contract.ts'
 import type { ReplicatedLogs } from './replicated-logs.ts'
 
@@ -11,6 +13,7 @@ type Access = 'blocks' | 'copies' | 'registers'
 export interface LogContext<R extends Replica = Replica>
   extends ReplicatedLog<R>,
     Pick<ReplicatedLogs, Ports | Liveness | Lookups | Access> {
+  readonly replicas: { open(topic: TopicName, entry: LogEntry): Promise<unknown> }
   readonly reads: Pick<ReplicatedLogs['reads'], 'onCommitted'> & {
     catchUp(replica: R, timeoutMs: number): Promise<void>
     failure(replica: R): Error

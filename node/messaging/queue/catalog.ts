@@ -74,6 +74,12 @@ export class Catalog {
     return this.ownRulesOf(queue) !== undefined || this.isOfProtocol(queue)
   }
 
+  /** Whether a declaration has won the queue's name, and its settings have yet to arrive. */
+  awaitsSettings(queue: TopicName): boolean {
+    const protocol = this.#options.logEngine().catalog.find(queue)?.declaredBy
+    return protocol !== undefined && !this.isOfProtocol(queue) && this.settingsOf(queue, protocol) === undefined
+  }
+
   isOfProtocol(queue: TopicName): boolean {
     return protocolEntries.some((about) => this.#options.registry.entry(queue, about) !== undefined)
   }

@@ -45,6 +45,10 @@ export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   pushes(): QueuePushes
 }
 
+export type DeclaredKind = Partial<Pick<QueueKind, 'isFifo'>> & { readonly declaredBy: string }
+
+const lookMs = 10
+
 /** What applications on this peer last asked of a queue or group. Only a new value is a change. */
 interface Asked {
   readonly values: QueueRulesChange
@@ -112,7 +116,7 @@ export class Queues {
   }
 
   /** Gives a queue or group its log, unless it has one. Rejects with `NoMajority`. */
-  create(name: TopicName, wanted: Partial<Pick<QueueKind, 'isFifo' | 'group'>> = {}): Promise<LogQueue> {
+  create(name: TopicName, wanted: Partial<Pick<QueueKind, 'isFifo' | 'group' | 'declaredBy'>> = {}): Promise<LogQueue> {
     const known = this.ready(name)
     if (known !== undefined) return Promise.resolve(known)
     return getOrAdd(this.#creating, name, () => this.#create(name, wanted).finally(() => this.#creating.delete(name)))
@@ -121,15 +125,33 @@ export class Queues {
   /**
    * Like `create`. Calls `storeSettings` once the name is decided, so that one sync stores the settings and the log's
    * entry. A peer that is the whole majority does not wait for the log's first batch, because a start would write it.
+   * Resolves with false, and stores nothing, if another declaration has won.
    */
-  async createWith(name: TopicName, storeSettings: () => Promise<void>): Promise<void> {
+  async declare(name: TopicName, kind: DeclaredKind, storeSettings: () => Promise<void>): Promise<boolean> {
+    const isFirst = !this.#creating.has(name) && !this.logs.has(name)
     const named = Promise.withResolvers<void>()
     const off = this.logs.logListeners.add(name, named.resolve)
-    const creating = this.create(name)
+    const creating = this.create(name, kind)
     await Promise.race([creating, named.promise]).finally(off)
     const { view, clock } = this.#options
-    const founding = view.isStrict ? creating : clock.tasks.run('create a queue', creating, operatingErrors)
-    await Promise.all([founding, storeSettings()])
+    if (!view.isStrict) clock.tasks.run('create a queue', creating, operatingErrors)
+    // The barrier follows the news that the other voters count. Without that news, they could elect no leader.
+    const founding = view.isStrict ? creating.then(() => view.barrier()) : this.logs.whenOpened(name)
+    const settle = async (): Promise<boolean> => {
+      if (!isFirst || !this.logs.catalog.isCreatedHere(name)) await this.#awaitSettings(name)
+      const { catalog } = this.rules
+      if (this.logs.catalog.find(name)?.declaredBy !== undefined && !catalog.awaitsSettings(name)) return false
+      await storeSettings()
+      return true
+    }
+    const [, hasWon] = await Promise.all([founding, settle()])
+    return hasWon
+  }
+
+  /** Gives up after `limits.nameRaceMs`, because the winner may have died before it stored anything. */
+  async #awaitSettings(name: TopicName): Promise<void> {
+    for (let ms = 0; ms < limits.nameRaceMs && this.rules.catalog.awaitsSettings(name); ms += lookMs)
+      await this.#options.clock.tasks.sleep(lookMs)
   }
 
   /** Stores the settings that an application has given. Returns undefined if the queue has them already. */
@@ -281,7 +303,7 @@ export class Queues {
     return { value: records.value(at), key: records.key(at), headers: records.headers(at) }
   }
 
-  async #create(name: TopicName, { isFifo = false, group }: Partial<QueueKind>): Promise<LogQueue> {
+  async #create(name: TopicName, { isFifo = false, group, declaredBy }: Partial<QueueKind>): Promise<LogQueue> {
     const { view, stored, placement, topicRegistry } = this.#options
     await view.beforeBarrier()
     const earlier = this.logs.has(name) ? undefined : await stored().describe(name, group)
@@ -290,9 +312,10 @@ export class Queues {
       await this.rules.catalog.changeRules(name, (own) => ({ ...earlier.rules, ...own }))
     const hadTopic = (group === undefined && placement.has(name)) || undefined
     const replicas = placement.keepOf(group?.topic ?? name) >= 5 ? 5 : 3
+    const kind = earlier?.kind ?? { isFifo, wasClassic: false, hadTopic, group, declaredBy }
     for (;;) {
       const isNew = !this.logs.has(name)
-      await this.logs.catalog.create(name, earlier?.kind ?? { isFifo, wasClassic: false, hadTopic, group }, replicas)
+      await this.logs.catalog.create(name, kind, replicas)
       await topicRegistry.use(name)
       if (isNew && hadTopic && earlier === undefined) this.#onTakenOver(name)
       const queue = this.logs.open(name)

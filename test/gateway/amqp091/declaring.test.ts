@@ -8,9 +8,13 @@ import { random } from '../simulated.ts'
 
 const test = suite('declaring queues')
 
-async function declare(host, ...queues) {
+async function connect(host) {
   const { listener } = await on(host, (peer) => openAmqp({ peer }))
-  const client = await on(host, () => AmqpClient.connect((stream) => listener.accept(stream), random))
+  return on(host, () => AmqpClient.connect((stream) => listener.accept(stream), random))
+}
+
+async function declare(host, ...queues) {
+  const client = await connect(host)
   for (const queue of queues)
     await on(host, () => client.call('queue.declare', { queue, durable: true, arguments: { 'x-max-length': 7 } }))
 }
@@ -48,6 +52,30 @@ for (const seed of [1, 2, 3, 4, 5]) {
       { seed },
     ))
 }
+
+for (const gapMs of [0, 2, 5, 10, 20])
+  test(`of conflicting declarations through three peers, ${gapMs} ms apart, only one is confirmed`, () =>
+    withMesh(3, async ({ hosts, world }) => {
+      await declare(hosts[0], 'first')
+      const clients = await Promise.all(hosts.map(connect))
+      const outcomes = await Promise.all(
+        hosts.map(async (host, at) => {
+          await world.sleep(at * gapMs)
+          const fields = { queue: 'jobs', durable: true, arguments: { 'x-max-length': at + 1 } }
+          return on(host, () => clients[at].call('queue.declare', fields)).then(() => 'ok', String)
+        }),
+      )
+      assert.is(outcomes.filter((each) => each.includes('inequivalent')).length, 2, outcomes.join())
+      for (const host of hosts)
+        assert.is((await on(host, (peer) => peer.queue('jobs').stats())).settings.maxLength, outcomes.indexOf('ok') + 1)
+    }))
+
+test('a declaration takes over a queue whose creator has stored no settings', () =>
+  withMesh(3, async ({ hosts: [host, other] }) => {
+    await on(host, (peer) => peer.broker.createDeclared('jobs', { declaredBy: 'amqp' }, async () => {}))
+    await declare(other, 'jobs')
+    await assertWorks(other, 'jobs')
+  }))
 
 test('a peer without a replica reaches a queue that no presence card lists yet', () =>
   withMesh(5, async ({ hosts }) => {

@@ -31,7 +31,7 @@ async function newcomerOf(use) {
   const first = await endpointOf(use)
   const QueueUrl = await queueIn(first, 'jobs.fifo', attributes)
   const newcomer = await endpointOf(use, await peerOf(use, { join: [await slowAddressOf(use, first.peer)] }))
-  return { newcomer, QueueUrl }
+  return { first, newcomer, QueueUrl }
 }
 
 test('a peer that has just joined accepts CreateQueue with the attributes that the queue has', async ({ use }) => {
@@ -66,6 +66,17 @@ test('CreateQueue puts the attributes in force that an unfinished CreateQueue ha
   await queueIn(endpoint, 'jobs', asked)
   const { visibilityMs, maxReceives, deadLetter } = (await endpoint.peer.queue('jobs').stats()).settings
   assert.equal([visibilityMs, maxReceives, deadLetter], [7_000, 2, 'dead'])
+})
+
+test('of two conflicting creations through two peers, only one is confirmed', async ({ use }) => {
+  const { first, newcomer } = await newcomerOf(use)
+  const times = ['60', '600']
+  const outcomes = await Promise.allSettled(
+    [first, newcomer].map((each, at) => queueIn(each, 'raced', { VisibilityTimeout: times[at] })),
+  )
+  assert.equal(outcomes.map(({ reason }) => reason?.name ?? 'created').sort(), ['QueueNameExists', 'created'])
+  const { visibilityMs } = (await first.peer.queue('raced').stats()).settings
+  assert.is(visibilityMs, 1_000 * Number(times[outcomes.findIndex(({ reason }) => !reason)]))
 })
 
 test.run()

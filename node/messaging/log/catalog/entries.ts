@@ -45,6 +45,7 @@ const stored = z.object({
       isFifo: z.boolean(),
       wasClassic: z.boolean(),
       hadTopic: z.literal(true).optional(),
+      declaredBy: z.string().optional(),
       group: z
         .object({
           topic: z.custom<TopicName>((name) => isTopicName(name as string)),
