@@ -108,6 +108,7 @@ test('a group on a log through the local API is one with those in the process', 
   }
   assert.equal(seen, ['0 0 0/0 1 1', '0 1 0/1 2 1', '0 1 0/1 2 2', '0 2 0/2 3 1'])
   await remote.drain()
+  await until(async () => (await remote.status()).members.length === 0, 5_000, 'the first member has left')
   const status = await remote.status()
   assert.equal(JSON.stringify(status), JSON.stringify(await peer.log('jobs').group('work').status()))
   assert.equal([status.lag, status.partitions[0]?.next], [0, 3])
