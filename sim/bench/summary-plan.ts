@@ -35,10 +35,10 @@ export const sections: readonly Section[] = [
   everyday('everyday-classic', 'classic queues, three servers', 3),
   everyday('everyday-single', 'RabbitMQ clients, one server', 3, 'rabbitmq'),
   everyday('everyday-kafka', 'Kafka clients, three servers', 1, 'kafka-synced'),
-  everyday('everyday-sqs', 'SQS clients, one server', 1, 'elasticmq-kept'),
-  everyday('everyday-jms', 'JMS clients, one server', 1, 'activemq'),
+  everyday('everyday-sqs', 'SQS clients, one server', 3, 'elasticmq-kept'),
+  everyday('everyday-jms', 'JMS clients, one server', 3, 'activemq'),
   everyday('everyday-mqtt', 'MQTT clients, one server', 1, 'mosquitto'),
-  everyday('everyday-pulsar', 'Pulsar clients, one server', 1, 'pulsar'),
+  everyday('everyday-pulsar', 'Pulsar clients, one server', 3, 'pulsar'),
   everyday('everyday-api', 'the JavaScript API, one server', 1, 'jetstream-synced'),
   { name: 'amqp', heading: 'RabbitMQ clients', pairs: beside('grapevine-amqp', 'rabbitmq-classic', 'rabbitmq') },
   {

@@ -129,5 +129,5 @@ export const storeLimits = {
   /** The maximum number of topics that a peer stores. Further topics are refused. */
   topicsMax: 100_000,
   /** How many topics a start opens at once, so that their reads and syncs overlap. */
-  topicsOpenedAtOnce: 8,
+  topicsOpenedAtOnce: 4,
 } as const
