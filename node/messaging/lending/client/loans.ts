@@ -39,6 +39,9 @@ export interface Lent {
   readonly at: number
 }
 
+/** If a wait on this peer uses up more of a visibility timeout than this, the timeout starts again. */
+const waitShareMax = 0.01
+
 export class Loans implements RecordHandler<Loan> {
   readonly topic: TopicName
   /** A client of the HTTP API derives a receipt from the message's id, which for a migrated message is the old id. */
@@ -112,8 +115,9 @@ export class Loans implements RecordHandler<Loan> {
     return this.#settleOnce(loan, 'extend', ms)
   }
 
-  /** Starts the visibility timeout of a message again, before the application gets the message. */
-  renew(loan: Loan, ms: number): void {
+  /** Call this before the application gets a message that has waited on this peer for `waitedMs`. */
+  renew(loan: Loan, waitedMs: number, ms = this.visibilityMs): void {
+    if (waitedMs <= ms * waitShareMax) return
     loan.until = this.#queue.logs.steady.now() + ms
     this.#settleInBackground(loan, 'extend', ms)
   }

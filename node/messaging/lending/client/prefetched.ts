@@ -12,6 +12,7 @@ export class Prefetched {
   #lent: readonly Lent[] = []
   /** The application has received the messages before this place. */
   #next = 0
+  #filledAt = 0
   #freshUntil = 0
   #timer: Timer | undefined
 
@@ -27,6 +28,7 @@ export class Prefetched {
   fill(queue: LogQueue, lent: readonly Lent[], freshUntil: number): void {
     this.#queue = queue
     this.#lent = lent
+    this.#filledAt = queue.logs.steady.now()
     this.#freshUntil = freshUntil
   }
 
@@ -39,9 +41,13 @@ export class Prefetched {
   /** Hands the next message to the application. */
   deliver<T>(codec: Codec, owner: Owner): DeliveredRecord<T> | undefined {
     const queue = this.#queue as LogQueue
-    if (this.size > 0 && queue.logs.steady.now() > this.#freshUntil) this.#expire()
+    if (this.size === 0) return undefined
+    const now = queue.logs.steady.now()
+    if (now > this.#freshUntil) this.#expire()
     while (this.size > 0) {
-      const record = queue.loans.deliver<T>(this.#lent[this.#next++] as Lent, codec, owner)
+      const lent = this.#lent[this.#next++] as Lent
+      queue.loans.renew(lent.delivery, now - this.#filledAt)
+      const record = queue.loans.deliver<T>(lent, codec, owner)
       if (this.size === 0) this.#clear()
       if (record !== undefined) return record
     }

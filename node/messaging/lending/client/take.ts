@@ -19,9 +19,6 @@ import type { LogQueue } from './queue.ts'
 
 type Wanted = Omit<TakeRequest, 'isRepeat' | 'sentAt'>
 
-/** If the wait for a group's records uses up more of their visibility timeout than this, the timeout starts again. */
-const fetchShareMax = 0.01
-
 export class Take {
   /** Resolves with undefined if the response was late. Rejects with `GroupInUse`, and for a poll with `NoMajority`. */
   readonly result: Promise<Lent[] | undefined>
@@ -74,8 +71,8 @@ export class Take {
       for (const { delivery } of lent) queue.loans.returnUnused(delivery)
       return undefined
     }
-    if (queue.logs.steady.now() - answeredAt > taken.visibilityMs * fetchShareMax)
-      for (const { delivery } of lent) queue.loans.renew(delivery, taken.visibilityMs)
+    const waitedMs = queue.logs.steady.now() - answeredAt
+    for (const { delivery } of lent) queue.loans.renew(delivery, waitedMs, taken.visibilityMs)
     return lent
   }
 
