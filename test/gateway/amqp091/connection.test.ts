@@ -69,9 +69,13 @@ test('a client that publishes to a full disk has to wait, and is told', async ({
   const outcomes: string[] = []
   const send = () =>
     channel.sendToQueue('jobs', Buffer.from('a'), {}, (error) => outcomes.push(error ? 'refused' : 'stored'))
+  const other = peer.queue('other')
+  await other.send('stored')
   faults.quota = 0
-  send()
+  // The message whose own write fails can be refused, so another client sends it.
+  const failed = other.send('failed').catch(({ code }) => code)
   await until(() => peer.broker.pressure.shortage !== undefined, 5_000, 'the failed write')
+  send()
   send()
   await until(() => heard.length === 1, 5_000, 'the warning')
   assert.equal(outcomes, [])
@@ -80,6 +84,7 @@ test('a client that publishes to a full disk has to wait, and is told', async ({
   await until(() => outcomes.length === 3, 15_000, 'all answers')
   assert.equal(heard, ['low on disk', 'go on'])
   assert.equal(outcomes, ['stored', 'stored', 'stored'])
+  await failed
 })
 
 test('status says who consumes, and how many messages they have', async ({ use }) => {
