@@ -145,6 +145,10 @@ export class Progress {
     return offset < this.#next || this.done.has(offset)
   }
 
+  unfinishedBefore(end: number): number {
+    return Math.max(0, end - this.#next - this.done.size)
+  }
+
   /** Returns the first unfinished offset from `offset` on. */
   firstOpenFrom(offset: number): number {
     return offset < this.#next ? this.#next : (this.done.rangeAround(offset)?.[1] ?? offset)

@@ -60,6 +60,8 @@ export class BaseKeeper {
   #fetching: Fetching | undefined
   /** The committed states of a queue at the latest calls of `removeFrom`, which save reading its batches again. */
   #marks: { of: StoredChain; mark: Mark }[] = []
+  /** The fewest messages that a queue's snapshot has. 0 unless this run has written the snapshot. */
+  #keptCount = 0
   #tries = 0
   /** When a replica may last have needed the previous snapshot. Undefined once that snapshot is deleted. */
   #formerUsedAt: number | undefined = 0
@@ -188,12 +190,19 @@ export class BaseKeeper {
     this.#formerUsedAt = undefined
   }
 
-  /** A queue that only redelivers its messages writes batches without records, which no offset can remove. */
-  #endOfLoans({ chain }: StoredChain): Position {
+  /**
+   * A queue that only delivers its messages writes batches without records, which no offset can remove. The messages
+   * in its snapshot get finished meanwhile.
+   */
+  #endOfLoans(stored: StoredChain): Position {
+    const { chain } = stored
     const { finishedIn, log } = this.#options
+    const { bytes } = this.#stored
     if (finishedIn === undefined || chain.committedEnd > chain.endOf(chain.base)) return beginning
-    if (log.bytes < limits.queueCompactBytesMin + 2 * this.#stored.bytes || !isLater(chain.committed, chain.base))
-      return beginning
+    if (log.bytes + bytes < limits.queueCompactBytesMin || !isLater(chain.committed, chain.base)) return beginning
+    const unfinished = finishedIn(stored).unfinishedBefore(chain.committedEnd)
+    const keptBytes = unfinished < this.#keptCount ? (bytes * unfinished) / this.#keptCount : bytes
+    if (log.bytes + bytes - keptBytes < limits.queueCompactBytesMin + 2 * keptBytes) return beginning
     const before = chain.before(chain.committed)
     return isLater(before, chain.base) ? before : beginning
   }
@@ -226,6 +235,7 @@ export class BaseKeeper {
     }
     await writer.finish(to, state.offset)
     this.#base = state
+    this.#keptCount = finished?.unfinishedBefore(state.offset) ?? 0
     this.#formerUsedAt = clock.now()
     stored.startAfter(to)
     for (const { key, offset } of move.forgotten) contents.forgetKey(key, offset)

@@ -20,6 +20,8 @@ import { type BaseState, withOpening } from './base.ts'
 
 export interface Finished {
   isDone(offset: number): boolean
+  /** Too low if records from `end` on are finished. */
+  unfinishedBefore(end: number): number
 }
 
 export type Mark = Pick<BaseState, 'position' | 'offset' | 'removal' | 'known' | 'registers'>
