@@ -96,6 +96,8 @@ class Scenario {
     if (this.#isMosquitto && previous && actor.will && !clean) await this.vanish(actor)
     const fields = { protocolVersion: actor.version, clientId, clean, will, properties: { sessionExpiryInterval } }
     actor.client = await TestClient.connect(address, fields)
+    const { reasonCode, returnCode } = actor.client.connack
+    if (reasonCode || returnCode) throw new Error(`the connection was refused with ${reasonCode || returnCode}`)
     await previous?.closed()
     Object.assign(actor, { will, isWithholding: false, got: [] })
     await actor.client.subscribe(`${this.#prefix}/marks/${actor.name}`)
