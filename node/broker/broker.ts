@@ -226,6 +226,7 @@ export class Broker {
     body: Uint8Array,
     { isExempt = false } = {},
   ): Promise<void> {
+    // Throws `RecordTooLarge`. The producer would report a failure without its cause.
     recordSize({ value: body, key: publication.subject.name, headers: publication.headers })
     const { heldSends } = this.#parts
     const publish = () => this.#publishToSubject(namespace, { ...publication, isExempt }, body)
@@ -284,7 +285,7 @@ export class Broker {
     await this.#parts.queues.create(queue, { isFifo })
   }
 
-  /** See `Queues.declare`. */
+  /** Creates a durable queue and stores its settings. Resolves with false if another declaration has won. */
   createDeclared(queue: TopicName, kind: DeclaredKind, storeSettings: () => Promise<void>): Promise<boolean> {
     return this.#parts.queues.declare(queue, kind, storeSettings)
   }

@@ -135,7 +135,7 @@ export class Queues {
     await Promise.race([creating, named.promise]).finally(off)
     const { view, clock } = this.#options
     if (!view.isStrict) clock.tasks.run('create a queue', creating, operatingErrors)
-    // The barrier follows the news that the other voters count. Without that news, they could elect no leader.
+    // During the barrier, the followers learn that they are voters. Until then, they could elect no new leader.
     const founding = view.isStrict ? creating.then(() => view.barrier()) : this.logs.whenOpened(name)
     const settle = async (): Promise<boolean> => {
       if (!isFirst || !this.logs.catalog.isCreatedHere(name)) await this.#awaitSettings(name)

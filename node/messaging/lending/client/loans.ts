@@ -115,7 +115,7 @@ export class Loans implements RecordHandler<Loan> {
     return this.#settleOnce(loan, 'extend', ms)
   }
 
-  /** Call this before the application gets a message that has waited on this peer for `waitedMs`. */
+  /** Restarts the visibility timeout of a message that has waited long on this peer. Call this before `deliver`. */
   renew(loan: Loan, waitedMs: number, ms = this.visibilityMs): void {
     if (waitedMs <= ms * waitShareMax) return
     loan.until = this.#queue.logs.steady.now() + ms

@@ -60,7 +60,7 @@ export class BaseKeeper {
   #fetching: Fetching | undefined
   /** The committed states of a queue at the latest calls of `removeFrom`, which save reading its batches again. */
   #marks: { of: StoredChain; mark: Mark }[] = []
-  /** The fewest messages that a queue's snapshot has. 0 unless this run has written the snapshot. */
+  /** A lower bound on the messages in a queue's snapshot. 0 unless this run has written the snapshot. */
   #keptCount = 0
   #tries = 0
   /** When a replica may last have needed the previous snapshot. Undefined once that snapshot is deleted. */

@@ -20,7 +20,7 @@ import { type BaseState, withOpening } from './base.ts'
 
 export interface Finished {
   isDone(offset: number): boolean
-  /** Too low if records from `end` on are finished. */
+  /** Counts the unfinished records before `end`. The count is too low if later records are finished. */
   unfinishedBefore(end: number): number
 }
 
