@@ -13,8 +13,8 @@ export const confirmWithoutWaiting: Mutant = {
 export const answerBeforeTheCommit: Mutant = {
   name: 'answer-before-the-commit',
   file: 'node/messaging/log/replica/lead.ts',
-  find: '      if (end > committedEnd) break\n',
-  replace: '',
+  find: '    const { committedEnd } = this.#options.stored.chain\n',
+  replace: '    const committedEnd = Number.MAX_SAFE_INTEGER\n',
   breaks: 'G9',
   why: 'an append is confirmed before any replica has it',
 }
@@ -28,8 +28,19 @@ export const commitWithoutAMajority: Mutant = {
   why: 'a leader commits a batch that only its own disk has',
 }
 
+/** A commit also waits for its queues. That hides `confirmWithoutWaiting`, because the journal's copies arrive meanwhile. */
+export const confirmACommitAtOnce: Mutant = {
+  name: 'confirm-a-commit-at-once',
+  file: 'node/messaging/commit/commits.ts',
+  find: '    const hasHappened = await applying.catch(',
+  replace: '    applying.catch(() => {})\n    const hasHappened = await Promise.resolve(true).catch(',
+  breaks: 'G1',
+  why: 'a commit is confirmed before the journal has it',
+  workload: 'commits',
+}
+
 /** A request is never confirmed, so the workload `request` is in no list. */
-export const topicWorkloads = ['group', 'deletion', 'mqtt', 'commits'] as const
+export const topicWorkloads = ['group', 'deletion', 'mqtt'] as const
 export const queueWorkloads = ['queue', 'fifo', 'gateways', 'selectors'] as const
 export const logWorkloads = ['log', 'names', 'kafka', 'sharing', 'pulsar'] as const
 
@@ -39,6 +50,7 @@ function forEachOf(workloads: readonly Mutant['workload'][], mutant: Mutant): Mu
 
 export const confirmationMutants: Mutant[] = [
   confirmWithoutWaiting,
+  confirmACommitAtOnce,
   ...forEachOf(topicWorkloads, confirmWithoutWaiting),
   ...forEachOf([...logWorkloads, ...queueWorkloads], answerBeforeTheCommit),
   ...forEachOf([...logWorkloads, ...queueWorkloads], commitWithoutAMajority),

@@ -8,6 +8,7 @@ import { drawPlan } from '../../sim/draw.ts'
 import {
   answerBeforeTheCommit,
   commitWithoutAMajority,
+  confirmACommitAtOnce,
   confirmWithoutWaiting,
   logWorkloads,
   queueWorkloads,
@@ -29,6 +30,7 @@ function planOf(seed: number, kind: WorkloadKind): Plan {
 
 for (const [mutant, kinds, sentence] of [
   [confirmWithoutWaiting, ['pubsub', ...topicWorkloads], 'was confirmed before its copies existed'],
+  [confirmACommitAtOnce, ['commits'], 'was confirmed before its copies existed'],
   [answerBeforeTheCommit, logWorkloads, 'was confirmed before a majority'],
   [commitWithoutAMajority, logWorkloads, 'was confirmed before a majority'],
   [answerBeforeTheCommit, queueWorkloads, 'was confirmed before its copies existed'],
