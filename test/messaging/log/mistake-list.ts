@@ -58,9 +58,9 @@ export const mistakes: Mistake[] = [
   {
     name: 'unchecked',
     why: 'checks what is expected against its own feed only',
-    file: 'node/messaging/log/replica/lead.ts',
+    file: 'node/messaging/log/replica/intake.ts',
     find: 'const expected = expect',
-    replace: `if (last < (this.#opening?.offset ?? 0) && expect === null) { const bytes0 = recordSize(record); this.#batchFor(bytes0).add(append, number, record, bytes0); const offset0 = contents.end; contents.add(append.publisher, number, record.key); this.#answers.push({ end: offset0 + 1, outcome: { number, offset: offset0 }, onOutcomes }); continue }
+    replace: `if (last < this.#options.opening().offset && expect === null) { const bytes0 = recordSize(record); this.#queue.batchFor(bytes0).add(append, number, record, bytes0); const offset0 = contents.end; contents.add(append.publisher, number, record.key); this.#answers.push({ end: offset0 + 1, outcome: { number, offset: offset0 }, onOutcomes }); continue }
       const expected = expect`,
   },
   {
@@ -117,16 +117,16 @@ export const mistakes: Mistake[] = [
   {
     name: 'twice',
     why: 'does not know what a publisher has appended at other leaders',
-    file: 'node/messaging/log/replica/lead.ts',
+    file: 'node/messaging/log/replica/intake.ts',
     find: 'if (known !== undefined) {',
-    replace: 'if (known !== undefined && known >= (this.#opening?.offset ?? 0)) {',
+    replace: 'if (known !== undefined && known >= this.#options.opening().offset) {',
   },
   {
     name: 'refused',
     why: 'refuses a rival on account of a record that is not committed',
-    file: 'node/messaging/log/replica/lead.ts',
-    find: 'this.#answer({ end: last + 1, outcome, onOutcomes })',
-    replace: 'this.#answer({ end: 0, outcome, onOutcomes })',
+    file: 'node/messaging/log/replica/intake.ts',
+    find: 'this.#answers.insert({ end: last + 1, outcome, onOutcomes })',
+    replace: 'this.#answers.insert({ end: 0, outcome, onOutcomes })',
   },
   {
     name: 'number',

@@ -4,7 +4,7 @@
  * leader must therefore hand over to a voter that reaches both sides.
  */
 import { limits } from '../../../base/limits.ts'
-import type { PartitionOptions } from '../replica/partition.ts'
+import type { PartitionOptions } from '../replica/options.ts'
 import type { ReplicaId } from './replica-id.ts'
 
 type ReachOptions = Pick<PartitionOptions, 'me' | 'isAlive' | 'hears'>

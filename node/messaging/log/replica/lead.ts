@@ -1,6 +1,6 @@
 /**
- * The leader's write path for one partition. It checks each append's `expect` condition and seals records into batches.
- * It responds to a publisher when the publisher's records are committed.
+ * The leader's write path for one partition. It seals and sends the batches that `intake.ts` fills, and commits them
+ * when a majority has them.
  *
  * To change the voters, a leader starts a new term. Records that are still queued are then written in the new term.
  *
@@ -12,8 +12,7 @@ import { limits } from '../../../base/limits.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
 import { atEndOfTurn, stages } from '../../../base/turn.ts'
 import type { PeerId } from '../../../base/types.ts'
-import type { BlockHeader } from '../../../base/wire/block.ts'
-import { BodyBuilder, type RecordInput, recordSize } from '../../../base/wire/body.ts'
+import { recordSize } from '../../../base/wire/body.ts'
 import type { Batch } from '../../../base/wire/head.ts'
 import type { FeedWriter } from '../../../storage/feed/writer.ts'
 import { isMajority, reachedByMajority } from '../consensus/majority.ts'
@@ -22,25 +21,16 @@ import type { Position } from '../consensus/position.ts'
 import { QuickVoters } from '../consensus/quick-voters.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
 import type { Append, OnOutcomes } from '../contract.ts'
-import {
-  type BatchNotes,
-  encodeNotes,
-  nothingRemoved,
-  type Removal,
-  type Run,
-  removesMore,
-} from '../state/batch-notes.ts'
-import type { DescribedBlock } from '../state/contents.ts'
-import type { BlockRefusal } from '../state/producers.ts'
-import type { Register, RegisterChange } from '../state/registers.ts'
-import { describeBlock, type StoredChain } from '../state/stored-chain.ts'
-import { writerEpochIn, writerEpochRegister } from '../state/writer-epoch.ts'
-import type { AppendOutcome, RegisterRequest } from '../transport/message.ts'
+import { type BatchNotes, encodeNotes, nothingRemoved, type Removal, removesMore } from '../state/batch-notes.ts'
+import type { Register } from '../state/registers.ts'
+import type { StoredChain } from '../state/stored-chain.ts'
+import type { RegisterRequest } from '../transport/message.ts'
 import type { Recipients } from '../transport/pushes.ts'
-import type { PartitionOptions } from './partition.ts'
+import { Answers } from './answers.ts'
+import { BatchQueue, OpenBatch } from './batch-queue.ts'
+import { Intake } from './intake.ts'
+import type { PartitionOptions } from './options.ts'
 import { TurnOrder } from './turn-order.ts'
-
-type Item = Append['items'][number]
 
 export interface LeadOptions extends Pick<PartitionOptions, 'stamp' | 'announce' | 'witnesses' | 'onSealed'> {
   readonly stored: StoredChain
@@ -57,59 +47,17 @@ export interface LeadOptions extends Pick<PartitionOptions, 'stamp' | 'announce'
   onCommitted(): void
 }
 
-interface Answer {
-  /** The response is sent when all records before this offset are committed. */
-  readonly end: number
-  readonly outcome: AppendOutcome
-  readonly onOutcomes: OnOutcomes
-}
-
-class OpenBatch {
-  readonly body = new BodyBuilder()
-  readonly runs: Run[] = []
-  readonly keys: (string | undefined)[] = []
-  /** A batch has either blocks or ordinary records. */
-  readonly blocks: DescribedBlock[] = []
-  readonly changes: RegisterChange[] = []
-  bytes = 0
-  /** The part of `bytes` that is not changes of registers. */
-  recordBytes = 0
-
-  get count(): number {
-    return this.keys.length
-  }
-
-  hasRoom(bytes: number, count: number): boolean {
-    return (
-      this.count + count < limits.batchRecordsMax && (this.bytes === 0 || this.bytes + bytes <= limits.batchBytesMax)
-    )
-  }
-
-  add({ publisher, floor }: Append, number: number, record: Omit<RecordInput, 'time'>, bytes: number): void {
-    this.body.add(record, bytes)
-    this.bytes += bytes
-    this.recordBytes += bytes
-    this.keys.push(record.key)
-    const last = this.runs.at(-1)
-    if (last?.publisher === publisher && last.first + last.count === number)
-      this.runs[this.runs.length - 1] = { ...last, count: last.count + 1, floor }
-    else this.runs.push({ publisher, first: number, count: 1, floor })
-  }
-}
-
 export class Lead {
   readonly #options: LeadOptions
   #opening: Opening | undefined
   #writer: FeedWriter | undefined
-  #queue: OpenBatch[] = []
-  #queuedBytes = 0
-  #answers: Answer[] = []
+  readonly #queue = new BatchQueue()
+  readonly #answers: Answers
+  readonly #intake: Intake
   /** Each `act` is called when batch number `seq` of this leader's feed is committed. */
   #confirming: { seq: number; act: () => void }[] = []
   /** How many batches of this leader's feed each replica has acknowledged (Raft's matchIndex). */
   #held = new Map<ReplicaId, number>()
-  /** For each peer's appender, the number up to which this leader has received its records without a gap. */
-  readonly #received = new Map<string, number>()
   #quickVoters: QuickVoters | undefined
   /** The other voters, and the other replicas that have acknowledged a batch. */
   #followers: readonly ReplicaId[] = []
@@ -136,6 +84,16 @@ export class Lead {
   constructor(options: LeadOptions) {
     this.#options = options
     this.#tellsLate = options.tellsLate
+    this.#answers = new Answers(options.invariants)
+    this.#intake = new Intake({
+      stored: options.stored,
+      isRecreated: options.isRecreated,
+      queue: this.#queue,
+      answers: this.#answers,
+      turns: this.turns,
+      opening: () => this.#opening as Opening,
+      confirm: (act) => this.confirm(act),
+    })
   }
 
   get opening(): Opening | undefined {
@@ -199,15 +157,15 @@ export class Lead {
     this.#isOver = true
     this.#announceTimer?.cancel()
     this.#gatherTimer?.cancel()
-    this.#queue = []
-    this.#answers = []
+    this.#queue.clear()
+    this.#answers.clear()
     this.#confirming = []
     this.#options.stored.rollBack()
   }
 
   /** False while the write queue is full. */
   get hasRoom(): boolean {
-    return this.#queuedBytes < limits.publishQueueBytesMax
+    return this.#queue.bytes < limits.publishQueueBytesMax
   }
 
   /**
@@ -215,173 +173,9 @@ export class Lead {
    * record exceeds the size limit.
    */
   append(append: Append, onOutcomes: OnOutcomes): void {
-    const { items } = append
-    this.#options.stored.contents.forget(append.publisher, append.floor)
-    if (append.onTaken !== undefined) this.#appendWithRegisters(append, onOutcomes)
-    else if (append.hasBlocks) for (const item of items) this.#appendBlock(append, item, onOutcomes)
-    // Records that follow a missed request get no response, so the publisher sends all of them again, in order.
-    else if (this.#takeTurn(append, items[0]?.number ?? 0, items.at(-1)?.number ?? 0))
-      this.#appendRecords(append, onOutcomes)
+    this.#intake.append(append, onOutcomes)
     this.#flush()
     this.#run()
-  }
-
-  /** Notes the numbers from `first` to `last` as received. Returns false if an earlier number is missing. */
-  #takeTurn({ publisher, floor }: Append, first: number, last: number): boolean {
-    const received = this.#received.get(publisher) ?? 0
-    const isNext = first <= Math.max(floor, received + 1)
-    if (!isNext && this.#options.stored.contents.find(publisher, first - 1) === undefined) return false
-    if (this.#received.size >= limits.logPublishersMax) this.#received.clear()
-    this.#received.set(publisher, Math.max(last, received))
-    return true
-  }
-
-  /** Stops at the first item that is refused, which gets no outcome if the screen has refused it. */
-  #appendWithRegisters(append: Append, onOutcomes: OnOutcomes): void {
-    const { items, hasBlocks, screen, onTaken } = append
-    const { contents } = this.#options.stored
-    const batch = this.#batchFor(sizeOf(items, 0, items.length), items.length, hasBlocks ? 'blocks' : 'records')
-    let count = 0
-    for (const item of items) {
-      const { end } = contents
-      const verdict = hasBlocks ? this.#appendBlock(append, item, onOutcomes) : screen?.judge(item)
-      if (hasBlocks ? contents.end === end : verdict === 'full') break
-      if (!hasBlocks && verdict === undefined) {
-        this.#add(append, count, count + 1, onOutcomes)
-        screen?.onAdded(end, item.record)
-      }
-      count++
-    }
-    // If the records overflow, the registers come last, so that a crash can cause a duplicate but no loss.
-    if (count > 0 && onTaken !== undefined) this.#addChanges(this.#queue.at(-1) ?? batch, onTaken(count))
-  }
-
-  #appendRecords(append: Append, onOutcomes: OnOutcomes): void {
-    const { items } = append
-    for (let from = 0, to = 0; from < items.length; from = to) {
-      to = from + (items[from]?.together ?? 1)
-      if (append.screen !== undefined) {
-        this.#addScreened(append, from, to, onOutcomes)
-        continue
-      }
-      // Skip records that the publisher has sent before, then check the `expect` conditions of the remaining records.
-      // Both checks also take uncommitted records into account (rule 8 in docs/internals/logs.md).
-      let first = from
-      while (first < to && this.#answerIfKnown(append, items[first] as Item, onOutcomes)) first++
-      if (first < to && !this.#rejectIfConflict(items, first, to, onOutcomes)) this.#add(append, first, to, onOutcomes)
-    }
-  }
-
-  #addScreened(append: Append, from: number, to: number, onOutcomes: OnOutcomes): void {
-    const { items, screen } = append
-    const { contents } = this.#options.stored
-    // Start a batch with room for the whole group, so that the group is committed atomically.
-    if (to - from > 1) this.#batchFor(sizeOf(items, from, to), to - from, 'records')
-    for (let at = from; at < to; at++) {
-      const item = items[at] as Item
-      if (this.#answerIfKnown(append, item, onOutcomes)) continue
-      const [{ number, record }, verdict] = [item, screen?.judge(item)]
-      if (verdict === undefined) {
-        this.#add(append, at, at + 1, onOutcomes)
-        screen?.onAdded(contents.end - 1, record)
-      }
-      // Both verdicts may rest on uncommitted records, or on the outdated log of a leader that has been replaced.
-      else
-        this.confirm(() =>
-          onOutcomes([verdict === 'full' ? { number, closure: 'backlog' } : { number, offset: verdict }]),
-        )
-    }
-  }
-
-  #appendBlock(append: Append, item: Item, onOutcomes: OnOutcomes): void {
-    const { number, record, turn } = item
-    const isInTurn = this.#takeTurn(append, number, number)
-    if (this.#answerIfKnown(append, item, onOutcomes)) return
-    const { stored, isRecreated } = this.#options
-    const { term } = this.#opening as Opening
-    if (turn !== undefined && !this.turns.enter(term, turn.ticket, [turn.subject])) {
-      this.confirm(() => onOutcomes([{ number, refusal: 'outdated' }]))
-      return
-    }
-    const block = describeBlock(record.value, stored.hasKeyIndex)
-    const verdict = this.#checkEntry(block.header, isInTurn) ?? stored.producers.check(block.header, { isRecreated })
-    if (typeof verdict === 'number')
-      this.#answer({ end: verdict + 1, outcome: { number, offset: verdict }, onOutcomes })
-    // The refusal may be based on uncommitted blocks, or on the outdated log of a leader that has been replaced.
-    else if (verdict !== undefined) this.confirm(() => onOutcomes([{ number, refusal: verdict }]))
-    else {
-      const [bytes, offset] = [recordSize(record), stored.contents.end]
-      const batch = this.#batchFor(bytes, 1, 'blocks')
-      batch.add(append, number, record, bytes)
-      batch.blocks.push(block)
-      this.#queuedBytes += bytes
-      stored.hasBlocks = true
-      stored.contents.addBlock(append.publisher, number, block)
-      stored.addBlock({ header: block.header, keys: block.keys, offset })
-      this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
-    }
-  }
-
-  /** Pulsar's entries have no consecutive sequence numbers, so the numbers of their peer keep them in order. */
-  #checkEntry({ entry }: BlockHeader, isInTurn: boolean): BlockRefusal | undefined {
-    if (entry === undefined) return undefined
-    if (entry.writerEpoch < writerEpochIn(this.#options.stored.registers.get(writerEpochRegister))) return 'fenced'
-    return isInTurn ? undefined : 'out-of-order'
-  }
-
-  #answerIfKnown({ publisher, floor }: Append, { number }: Item, onOutcomes: OnOutcomes): boolean {
-    // The publisher already has the response for this number, so this request is a delayed duplicate.
-    if (number < floor) return true
-    const known = this.#options.stored.contents.find(publisher, number)
-    if (known !== undefined) {
-      this.#answer({ end: known + 1, outcome: { number, offset: known }, onOutcomes })
-      return true
-    }
-    return false
-  }
-
-  /**
-   * Checks the `expect` conditions of an atomic group of records. Each check assumes that the group's earlier records
-   * are already appended. If a condition fails, this method rejects the whole group and returns true.
-   */
-  #rejectIfConflict(items: Append['items'], from: number, to: number, onOutcomes: OnOutcomes): boolean {
-    const { stored } = this.#options
-    const { contents } = stored
-    const offsets = to - from > 1 ? new Map<string | undefined, number>() : undefined
-    for (let at = from; at < to; at++) {
-      const { number, expect, record } = items[at] as Item
-      const last = record.key === undefined ? contents.end - 1 : stored.lastOf(record.key)
-      const before = offsets?.get(record.key) ?? last
-      const expected = expect === undefined ? before : (expect ?? -1)
-      offsets?.set(record.key, contents.end + at - from).set(undefined, contents.end + at - from)
-      if (expected === before) continue
-      // Start the response with the record whose condition failed. The publisher shows only the first rejection to the
-      // application.
-      const numbers = new Set([number, ...items.slice(from, to).map((item) => item.number)])
-      const outcomes = [...numbers].map((each) => ({ number: each, conflict: last < 0 ? null : last }))
-      // Respond only when the conflicting record is committed, because a new leader could still discard that record.
-      if (last > expected) for (const outcome of outcomes) this.#answer({ end: last + 1, outcome, onOutcomes })
-      // In this branch, the publisher expects a record that this replica lacks. A newer leader may have appended that
-      // record. So confirm that we are still the leader before we reject the append.
-      else this.confirm(() => onOutcomes(outcomes))
-      return true
-    }
-    return false
-  }
-
-  /** Adds the records to a single batch, so that they are committed atomically. */
-  #add(append: Append, from: number, to: number, onOutcomes: OnOutcomes): void {
-    const { contents, hasKeyIndex } = this.#options.stored
-    const total = sizeOf(append.items, from, to)
-    const batch = this.#batchFor(total, to - from, 'records')
-    this.#queuedBytes += total
-    for (let at = from; at < to; at++) {
-      const { number, record } = append.items[at] as Item
-      batch.add(append, number, record, to - from === 1 ? total : recordSize(record))
-      const offset = contents.end
-      contents.add(append.publisher, number, hasKeyIndex ? record.key : undefined)
-      this.#answers.push({ end: offset + 1, outcome: { number, offset }, onOutcomes })
-    }
   }
 
   /**
@@ -396,27 +190,16 @@ export class Lead {
       this.confirm(() => onCommitted(known))
       return
     }
-    const batch = this.#batchFor(value.length)
     const change = registers.set(name, new Uint8Array(value))
-    batch.changes.push(change)
-    batch.bytes += value.length
-    this.#queuedBytes += value.length
+    this.#queue.batchFor(value.length).addChange(change, value.length)
     this.confirm(() => onCommitted(value.length > 0 ? change : undefined))
   }
 
   /** Changes registers unconditionally, and in one batch. */
   setRegisters(values: ReadonlyMap<string, Uint8Array>): void {
     const bytes = [...values.values()].reduce((sum, { length }) => sum + length, 0)
-    this.#addChanges(this.#batchFor(bytes), values)
+    this.#intake.addChanges(this.#queue.batchFor(bytes), values)
     this.#run()
-  }
-
-  #addChanges(batch: OpenBatch, values: ReadonlyMap<string, Uint8Array>): void {
-    for (const [name, value] of values) {
-      batch.changes.push(this.#options.stored.registers.set(name, value))
-      batch.bytes += value.length
-      this.#queuedBytes += value.length
-    }
   }
 
   remove(removal: Removal): void {
@@ -440,7 +223,7 @@ export class Lead {
    * taken over when `confirm` was called.
    */
   confirm(act: () => void): void {
-    if (this.#queue.length === 0) this.#queue.push(new OpenBatch())
+    this.#queue.ensureBatch()
     // The opening comes before the queued batches, even if it is not sealed yet.
     this.#confirming.push({ seq: Math.max(1, this.#sealed) + this.#queue.length, act })
     this.#run()
@@ -503,22 +286,6 @@ export class Lead {
     this.#run()
   }
 
-  #batchFor(bytes: number, count = 1, kind?: 'records' | 'blocks'): OpenBatch {
-    const last = this.#queue.at(-1)
-    const isSameKind = kind === undefined || last?.count === 0 || (kind === 'blocks') === Boolean(last?.blocks.length)
-    if (isSameKind && last?.hasRoom(bytes, count)) return last
-    const batch = new OpenBatch()
-    this.#queue.push(batch)
-    return batch
-  }
-
-  /** Queues a response in `#answers`, which is sorted by offset. Most responses belong at the end of that list. */
-  #answer(answer: Answer): void {
-    let at = this.#answers.length
-    while (at > 0 && (this.#answers[at - 1] as Answer).end > answer.end) at--
-    this.#answers.splice(at, 0, answer)
-  }
-
   /** Returns the last batch that a witness has. Infinite if no witness is needed. */
   #witnessedSeq(): number {
     const witnesses = this.#opening?.voters.length === 1 ? this.#options.witnesses() : undefined
@@ -531,30 +298,11 @@ export class Lead {
     // may resend those records, so hold back all responses until a witness has the first batch.
     if (this.#committed <= 1 && this.#witnessedSeq() === 0) return
     const { committedEnd } = this.#options.stored.chain
-    if ((this.#answers[0]?.end ?? Number.POSITIVE_INFINITY) <= committedEnd && !this.#sendAnswers(committedEnd)) return
+    if (!this.#answers.send(committedEnd)) return
     if (!this.#confirming.some(({ seq }) => seq <= this.#committed)) return
     const confirmed = this.#confirming.filter(({ seq }) => seq <= this.#committed)
     this.#confirming = this.#confirming.filter(({ seq }) => seq > this.#committed)
     for (const { act } of confirmed) act()
-  }
-
-  /** Returns false if an assertion has failed. */
-  #sendAnswers(committedEnd: number): boolean {
-    const due = new Map<OnOutcomes, AppendOutcome[]>()
-    let count = 0
-    for (const { end, outcome, onOutcomes } of this.#answers) {
-      if (end > committedEnd) break
-      const named = 'offset' in outcome ? outcome.offset : 'conflict' in outcome ? outcome.conflict : null
-      const isCommitted = named === null || named < committedEnd
-      if (!this.#options.invariants.check(isCommitted, 'election 8: an answer names a committed record')) return false
-      count++
-      const outcomes = due.get(onOutcomes)
-      if (outcomes === undefined) due.set(onOutcomes, [outcome])
-      else outcomes.push(outcome)
-    }
-    if (count > 0) this.#answers = this.#answers.slice(count)
-    for (const [onOutcomes, outcomes] of due) onOutcomes(outcomes)
-    return true
   }
 
   /**
@@ -574,7 +322,7 @@ export class Lead {
   }
 
   #sealSoon(): void {
-    if (this.#queue.length === 0) this.#queue.push(new OpenBatch())
+    this.#queue.ensureBatch()
     this.#run()
   }
 
@@ -622,7 +370,7 @@ export class Lead {
    * blocks are being replicated, new blocks wait briefly, and then share one batch.
    */
   #isNextDue(): boolean {
-    const [next] = this.#queue
+    const next = this.#queue.first
     if (this.#sealed === 0 || next === undefined) return this.#sealed === 0
     if (next.blocks.length === 0 || this.#queue.length > 1 || this.#committed >= this.#awaitedSeq) return true
     this.#gatherTimer ??= this.#options.clock.after(limits.logGatherMs, () => {
@@ -635,8 +383,7 @@ export class Lead {
   async #writeNext(): Promise<void> {
     const { stored, send, write, announce, stamp } = this.#options
     const isFirst = this.#sealed === 0
-    const next = (isFirst ? undefined : this.#queue.shift()) ?? new OpenBatch()
-    this.#queuedBytes -= next.bytes
+    const next = isFirst ? new OpenBatch() : this.#queue.take()
     const opening = this.#opening as Opening
     const hasBlocks = next.blocks.length > 0
     const notes: BatchNotes = {
@@ -686,10 +433,4 @@ export class Lead {
     const first = this.#quickVoters?.choose(head.fields.seq, isUrgent, clock.now(), gatherMs)
     return { all: this.#followers, first, gatherMs }
   }
-}
-
-function sizeOf(items: Append['items'], from: number, to: number): number {
-  let total = 0
-  for (let at = from; at < to; at++) total += recordSize((items[at] as Item).record)
-  return total
 }

@@ -8,7 +8,8 @@ import { Reach } from '../consensus/reach.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
 import { RecordSources } from '../consensus/sources.ts'
 import type { Lead } from './lead.ts'
-import type { Partition, PartitionOptions } from './partition.ts'
+import type { PartitionOptions } from './options.ts'
+import type { Partition } from './partition.ts'
 
 interface DutiesParts extends PartitionOptions {
   readonly partition: Partition

@@ -9,7 +9,7 @@ import type { Base } from '../snapshot/base.ts'
 import { BaseKeeper } from '../snapshot/base-keeper.ts'
 import { CheckpointKeeper } from '../snapshot/checkpoint-keeper.ts'
 import { StoredChain } from '../state/stored-chain.ts'
-import type { PartitionOptions } from './partition.ts'
+import type { PartitionOptions } from './options.ts'
 
 interface LoaderEvents {
   /** Called when new batches have been read. */

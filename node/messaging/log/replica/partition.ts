@@ -7,11 +7,9 @@
 import { isError } from '../../../base/errors.ts'
 import { Invariants } from '../../../base/invariant.ts'
 import { limits } from '../../../base/limits.ts'
-import type { Clock, Random } from '../../../base/ports.ts'
 import { diskErrors, expecting } from '../../../base/tasks.ts'
-import type { FeedId, PeerId, TopicName } from '../../../base/types.ts'
+import type { TopicName } from '../../../base/types.ts'
 import type { Batch } from '../../../base/wire/head.ts'
-import type { SigningKey } from '../../../base/wire/key.ts'
 import { FeedWriter } from '../../../storage/feed/writer.ts'
 import { Campaign, type Promised, termsPerRecovery } from '../consensus/campaign.ts'
 import { isMajority } from '../consensus/majority.ts'
@@ -19,105 +17,26 @@ import type { Opening } from '../consensus/opening.ts'
 import { isLater, type Position } from '../consensus/position.ts'
 import { peerOf, type ReplicaId } from '../consensus/replica-id.ts'
 import type { Append, OnOutcomes, Replica } from '../contract.ts'
-import { bytesFrom, type LogRule, type Release, removalBy } from '../retention/removal.ts'
+import { bytesFrom } from '../retention/removal.ts'
 import type { PartitionSizes } from '../retention/unacknowledged.ts'
-import { Backlog, type BacklogSources } from '../retention/unacknowledged.ts'
+import { Backlog } from '../retention/unacknowledged.ts'
 import type { Kept } from '../snapshot/base-keeper.ts'
-import type { Finished } from '../snapshot/base-move.ts'
-import type { BaseFiles } from '../snapshot/stored-base.ts'
-import { nothingRemoved, removesMore } from '../state/batch-notes.ts'
 import { partOfRecords } from '../state/block-part.ts'
 import { type LogPart, partOf, partsOf } from '../state/log-part.ts'
 import type { Register } from '../state/registers.ts'
-import type { PartitionLog, StoredChain } from '../state/stored-chain.ts'
+import type { StoredChain } from '../state/stored-chain.ts'
 import type { LogMessage, RegisterRequest } from '../transport/message.ts'
-import type { Recipients } from '../transport/pushes.ts'
 import type { ReplicaCopy } from '../transport/views.ts'
 import { Admission, type Blockage } from './admission.ts'
 import { Lead } from './lead.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { Loader } from './loader.ts'
+import type { PartitionOptions } from './options.ts'
 import { RecentBatches } from './recent-batches.ts'
+import { RetentionDuty } from './retention-duty.ts'
 import type { Ticket } from './turn-order.ts'
 
 export type { Promised }
-
-export interface PartitionOptions {
-  readonly topic: TopicName
-  readonly me: ReplicaId
-  readonly creator: ReplicaId
-  readonly hasKeyIndex: boolean
-  /** Whether a deleted log had the same name. */
-  readonly isRecreated?: boolean
-  /** Set for the log of a queue, whose compaction keeps the unfinished records, whatever their keys. */
-  readonly finishedIn?: ((stored: StoredChain) => Finished) | undefined
-  readonly key: SigningKey
-  readonly log: PartitionLog
-  readonly clock: Clock
-  readonly random: Random
-  readonly promised: Promised
-  /**
-   * True if the replica may have lost data. For example, the store may have truncated the log because its end was
-   * damaged or incomplete.
-   */
-  readonly isCut: boolean
-  /** Persists the election state. Resolves when the state is synced to disk. */
-  save(promised: Promised): Promise<void>
-  readonly baseFiles: BaseFiles
-  /** Returns the current retention settings, and the time against which record ages are measured. */
-  retention(): { rule: LogRule; now: number }
-  readonly backlog?: BacklogSources
-  stamp(): { time: number; tick: number }
-  send(to: ReplicaId, message: LogMessage): void
-  /** Returns the other reachable replicas, both voters and non-voters. */
-  others(): readonly ReplicaId[]
-  /** Whether a message from the replica has arrived recently. */
-  isAlive(replica: ReplicaId): boolean
-  /** Whether another replica says that it hears `other`. Undefined if it has not said. */
-  hears?(replica: ReplicaId, other: ReplicaId): boolean | undefined
-  /** Returns the longest measured round trip to any of the replicas. */
-  roundTripMs(replicas: readonly ReplicaId[]): number
-  /** Whether the replica's peer is shutting down or is being removed from the cluster. */
-  isLeaving(replica: ReplicaId): boolean
-  /** Whether the replica's peer is below its disk's watermark. */
-  isLowOnDisk(replica: ReplicaId): boolean
-  isAnyLowOnDisk?(): boolean
-  /** Set for the logs of consumer groups, transactions and schemas, which go on while disk space is short. */
-  readonly isInternal?: boolean
-  /**
-   * Sorts replicas by rank, highest first. The rank is a hash of peer and partition, so all peers get the same order.
-   */
-  ranked(replicas: readonly ReplicaId[]): ReplicaId[]
-  /** Returns the voters that the partition should have, given its current voters. */
-  desiredVoters(voters: readonly ReplicaId[]): readonly ReplicaId[]
-  /** See `VoterChoice.witnesses`. */
-  witnesses(): readonly ReplicaId[] | undefined
-  /** Whether a confirmation needs two members, of which this peer is not one. */
-  readonly needsTwoOthers?: () => boolean
-  /** Returns the voters with which a new partition begins. */
-  foundingVoters(): readonly ReplicaId[]
-  /** Whether the leader may now hand over to a better replica. Such transfers are spread over time. */
-  mayTransfer(isPreferred: boolean): boolean
-  /** Whether the partition's placement names the replica as the leader. */
-  isPreferred(replica: ReplicaId): boolean
-  /** Sends a batch to the followers before the leader writes it, and returns the peers that it was sent to. */
-  sendBatch(batch: Batch, recipients: Recipients): ReadonlySet<PeerId>
-  /** Called on the leader when a follower has acknowledged the feed up to batch `seq`. */
-  onHeld?(follower: ReplicaId, feed: FeedId, seq: number): void
-  /** Offers a stored batch to the other peers that store the partition. */
-  announce(batch: Batch, sent: ReadonlySet<PeerId>): void
-  /** Starts fetching missing batches from other replicas. */
-  fetch(): void
-  /** Resolves when this replica has fetched its missing batches from all reachable replicas. Never rejects. */
-  copiesFetched(): Promise<void>
-  /** Called on the leader for each batch with new records. Markers are not counted. */
-  onSealed?(records: number, bytes: number): void
-  /** Called while the committed records from `offset` on, which a recovery has discarded, can still be read. */
-  beforeRewind?(offset: number): Promise<void>
-  /** Called when records are committed or the leader changes. */
-  onChange(): void
-  onFailed(error: unknown): void
-}
 
 export class Partition implements Replica {
   readonly #options: PartitionOptions
@@ -128,6 +47,7 @@ export class Partition implements Replica {
   readonly #duties: LeaderDuties
   readonly #campaign: Campaign
   readonly #backlog: Backlog
+  readonly #retention: RetentionDuty
   #admission = new Admission()
 
   #lead: Lead | undefined
@@ -136,7 +56,6 @@ export class Partition implements Replica {
   /** The latest term whose leader is known to have stepped down. */
   #resignedTerm = 0
   #lastTime = 0
-  #retainedAt = 0
   #isClosed = false
 
   constructor(options: PartitionOptions) {
@@ -150,6 +69,12 @@ export class Partition implements Replica {
     this.#loader = new Loader(options, { onStored: () => this.#onStored(), onRewind: stepDown, onFailed })
     this.rewinds = this.#loader.rewinds
     this.#backlog = new Backlog(() => this.stored, options.log, options.backlog)
+    this.#retention = new RetentionDuty(options, {
+      loader: this.#loader,
+      backlog: this.#backlog,
+      lead: () => this.#lead,
+      onFailed,
+    })
     this.#campaign = new Campaign(options, {
       invariants: this.invariants,
       stored: () => this.stored,
@@ -496,37 +421,7 @@ export class Partition implements Replica {
     if (this.#lead !== undefined) this.#duties.tick(this.#lead)
     else if (!this.invariants.isBroken) this.#campaign.tickAsFollower()
     this.#loader.tick()
-    this.#retain()
-  }
-
-  /** Applies retention. The leader decides which records to remove, and each replica deletes them from its own disk. */
-  #retain(): void {
-    const { clock, log, retention } = this.#options
-    if (clock.now() - this.#retainedAt < limits.logRetainMs) return
-    this.#retainedAt = clock.now()
-    this.#recent?.tidy()
-    const { rule: asked, now } = retention()
-    const rule =
-      asked.compact || this.#options.finishedIn
-        ? { ...asked, segmentBytesMax: Math.max(limits.segmentBytesMin, log.bytes / 32) }
-        : asked
-    const lead = this.#lead
-    const remove = (release?: Release) => {
-      if (lead !== this.#lead || !lead?.isOpeningCommitted || lead.isPaused) return
-      const removal = removalBy(this.stored, log, rule, now, this.kept, release)
-      if (removesMore(removal, this.stored.contents.newestRemoval)) lead.remove(removal)
-    }
-    const rules = lead && this.#backlog.rules
-    if (this.#backlog.expire(rules)) this.#options.onChange()
-    if (rules === undefined) remove()
-    else
-      this.#backlog
-        .review(rules)
-        .then((release) => release && remove(release))
-        .catch(this.#onBackgroundError)
-    const isAsked = Object.values(asked).some((limit) => limit !== undefined)
-    if (isAsked || this.stored.contents.removal !== nothingRemoved)
-      this.#loader.bases.removeFrom(this.stored, rule, now)
+    if (this.#retention.tick()) this.#recent?.tidy()
   }
 
   async close(): Promise<void> {
