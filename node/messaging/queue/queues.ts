@@ -128,17 +128,20 @@ export class Queues {
    * Resolves with false, and stores nothing, if another declaration has won.
    */
   async declare(name: TopicName, kind: DeclaredKind, storeSettings: () => Promise<void>): Promise<boolean> {
+    const { view, clock } = this.#options
+    const beganAt = clock.now()
     const isFirst = !this.#creating.has(name) && !this.logs.has(name)
     const named = Promise.withResolvers<void>()
     const off = this.logs.logListeners.add(name, named.resolve)
     const creating = this.create(name, kind)
     await Promise.race([creating, named.promise]).finally(off)
-    const { view, clock } = this.#options
     if (!view.isStrict) clock.tasks.run('create a queue', creating, operatingErrors)
     // During the barrier, the followers learn that they are voters. Until then, they could elect no new leader.
     const founding = view.isStrict ? creating.then(() => view.barrier()) : this.logs.whenOpened(name)
     const settle = async (): Promise<boolean> => {
       if (!isFirst || !this.logs.catalog.isCreatedHere(name)) await this.#awaitSettings(name)
+      // Another declaration may have taken over while this peer was paused.
+      if (clock.now() - beganAt >= limits.nameRaceMs) await view.barrier()
       const { catalog } = this.rules
       if (this.logs.catalog.find(name)?.declaredBy !== undefined && !catalog.awaitsSettings(name)) return false
       await storeSettings()

@@ -1,5 +1,7 @@
 /** A confirmed declaration lasts, although its steps overlap. */
+
 import * as assert from 'uvu/assert'
+import { Claims } from '../../../node/cluster/claim/claims.ts'
 import { openAmqp } from '../../../node/streams.ts'
 import { AmqpClient } from '../../../sim/workload/gateway/amqp-client.ts'
 import { on, withMesh } from '../../cluster/claim/mesh.ts'
@@ -75,6 +77,41 @@ test('a declaration takes over a queue whose creator has stored no settings', ()
     await on(host, (peer) => peer.broker.createDeclared('jobs', { declaredBy: 'amqp' }, async () => {}))
     await declare(other, 'jobs')
     await assertWorks(other, 'jobs')
+  }))
+
+test('a creator that is paused when it has won the name keeps the settings of the declaration that took over', () =>
+  withMesh(3, async ({ hosts: [host, other], world, until }) => {
+    await declare(other, 'first')
+    const client = await connect(host)
+    const { claim } = Claims.prototype
+    let isPaused = false
+    Claims.prototype.claim = async function (name, request) {
+      const result = await claim.call(this, name, request)
+      if (isPaused || !name.startsWith('log/')) return result
+      await new Promise((resolve) => {
+        this.tasks.sleep(1).then(resolve)
+        host.pause()
+        isPaused = true
+      })
+      return result
+    }
+    try {
+      const fields = { queue: 'jobs', durable: true, arguments: { 'x-max-length': 1 } }
+      const outcome = on(host, () => client.call('queue.declare', fields)).then(() => 'ok', String)
+      await until(() => isPaused)
+      const takeover = declare(other, 'jobs').catch(() => {})
+      await until(
+        async () =>
+          (await on(other, (peer) => peer.queues())).filter((each) => each.settings.maxLength === 7).length === 2,
+      )
+      host.resume()
+      await takeover
+      assert.is.not(await outcome, 'ok')
+      await world.sleep(2_000)
+      await assertWorks(other, 'jobs')
+    } finally {
+      Claims.prototype.claim = claim
+    }
   }))
 
 test('a peer without a replica reaches a queue that no presence card lists yet', () =>
