@@ -1,8 +1,10 @@
 /** Acknowledged jobs leave the disk of every peer, and nothing else does. */
+
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import type { Peer, SendOptions } from '../../../node/index.ts'
 import { type SimulatedPeer, type SimulatedWorld, simulate } from '../../../sim/index.ts'
+import { on, withMesh } from '../../cluster/claim/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('queue')
@@ -119,6 +121,37 @@ test(
       )
       assert.equal(damageOf([...old, ...fresh]), [])
     }),
+  slow,
+)
+
+test(
+  'jobs that a snapshot had before a restart leave the disk when they are done',
+  async ({ use }) => {
+    const { queueCompactBytesMin } = limits
+    use(() => Object.assign(limits, { queueCompactBytesMin }))
+    Object.assign(limits, { queueCompactBytesMin: 64 * KiB })
+    await withMesh(1, async ({ hosts: [host], until }) => {
+      // The state database has the snapshots.
+      const jobsInSnapshots = async () =>
+        (await host.copy()).state.reduce((sum, [, value]) => sum + value.length, 0) / jobBytes
+      const finish = (count: number) =>
+        on(host, async (peer) => {
+          let left = count
+          for await (const job of jobsOf(peer).consume()) {
+            await job.ack()
+            if (--left === 0) return
+          }
+        })
+      await on(host, (peer) => send(peer, 1, () => ({ delayMs: hourMs })))
+      await on(host, (peer) => send(peer, 80, (n) => (n % 4 === 0 ? { delayMs: 60_000 } : {})))
+      await finish(60)
+      await until(async () => (await jobsInSnapshots()) > 20)
+      await host.stop()
+      await host.start()
+      await finish(20)
+      await until(async () => (await jobsInSnapshots()) < 3, 120_000)
+    })
+  },
   slow,
 )
 

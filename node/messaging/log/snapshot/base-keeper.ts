@@ -60,8 +60,6 @@ export class BaseKeeper {
   #fetching: Fetching | undefined
   /** The committed states of a queue at the latest calls of `removeFrom`, which save reading its batches again. */
   #marks: { of: StoredChain; mark: Mark }[] = []
-  /** A lower bound on the messages in a queue's snapshot. 0 unless this run has written the snapshot. */
-  #keptCount = 0
   #tries = 0
   /** When a replica may last have needed the previous snapshot. Undefined once that snapshot is deleted. */
   #formerUsedAt: number | undefined = 0
@@ -183,8 +181,8 @@ export class BaseKeeper {
 
   /** The previous snapshot of a compacted log would double its size, and still has the records that were removed. */
   async #dropFormerIfUnused(): Promise<void> {
-    const { clock, finishedIn } = this.#options
-    if (this.#formerUsedAt === undefined || finishedIn !== undefined || !this.#base?.removal.compacted) return
+    const { clock } = this.#options
+    if (this.#formerUsedAt === undefined || !this.#base?.removal.compacted) return
     if (clock.now() - this.#formerUsedAt < limits.logFormerBaseMs) return
     await this.#stored.dropFormer()
     this.#formerUsedAt = undefined
@@ -197,11 +195,12 @@ export class BaseKeeper {
   #endOfLoans(stored: StoredChain): Position {
     const { chain } = stored
     const { finishedIn, log } = this.#options
-    const { bytes } = this.#stored
+    const { bytes, ranges } = this.#stored
     if (finishedIn === undefined || chain.committedEnd > chain.endOf(chain.base)) return beginning
     if (log.bytes + bytes < limits.queueCompactBytesMin || !isLater(chain.committed, chain.base)) return beginning
     const unfinished = finishedIn(stored).unfinishedBefore(chain.committedEnd)
-    const keptBytes = unfinished < this.#keptCount ? (bytes * unfinished) / this.#keptCount : bytes
+    const keptCount = ranges.reduce((sum, { count = 0 }) => sum + count, 0)
+    const keptBytes = unfinished < keptCount ? (bytes * unfinished) / keptCount : bytes
     if (log.bytes + bytes - keptBytes < limits.queueCompactBytesMin + 2 * keptBytes) return beginning
     const before = chain.before(chain.committed)
     return isLater(before, chain.base) ? before : beginning
@@ -235,7 +234,6 @@ export class BaseKeeper {
     }
     await writer.finish(to, state.offset)
     this.#base = state
-    this.#keptCount = finished?.unfinishedBefore(state.offset) ?? 0
     this.#formerUsedAt = clock.now()
     stored.startAfter(to)
     for (const { key, offset } of move.forgotten) contents.forgetKey(key, offset)

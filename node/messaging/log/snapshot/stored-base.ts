@@ -34,6 +34,8 @@ interface Index {
 
 interface Summary {
   readonly bytes: number
+  /** The number of records. Missing if an earlier release wrote the snapshot. */
+  readonly count?: number
   readonly timeMax: number
   /** The offset of the piece's last tombstone, or -1. */
   readonly lastTombstone: number
@@ -226,5 +228,5 @@ function summaryOf(part: KeptPart, isJson: boolean): Omit<Summary, 'bytes'> {
     timeMax = Math.max(timeMax, part.timeOf(at))
     if (isTombstoneIn(part, at, isJson)) lastTombstone = part.offsetOf(at)
   }
-  return { timeMax, lastTombstone }
+  return { count: part.count, timeMax, lastTombstone }
 }
