@@ -32,9 +32,12 @@ export class ReadBarrier {
     return (await this.#join()).isComplete
   }
 
-  /** Like `pass`, but rejects with `ReadTimeout` unless `isEnough` accepts the friends whose records have arrived. */
+  /**
+   * Like `pass`, but rejects with `ReadTimeout` unless `isEnough` accepts the friends whose records have arrived. Asks
+   * twice, because a pause of any peer can outlast one round.
+   */
   async require(isEnough: (friends: readonly PeerId[]) => boolean): Promise<void> {
-    if (isEnough((await this.#join()).fetched)) return
+    for (let round = 0; round < 2; round++) if (isEnough((await this.#join()).fetched)) return
     const { topic } = this.#follower.log
     const sentence = `too few peers have sent their records of ${topic}: try again, or use another peer`
     throw new GrapevineError('ReadTimeout', sentence, { topic, waitingFor: [] })
