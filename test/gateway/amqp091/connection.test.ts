@@ -87,6 +87,36 @@ test('a client that publishes to a full disk has to wait, and is told', async ({
   await failed
 })
 
+test('a message whose own write fails is confirmed only if the queue has it', async ({ use }) => {
+  const { disk, faults } = faultyDisk(memoryDisk())
+  const peer = await peerOn(use, { disk })
+  const channel = await (await connectTo(use, await endpointOf(use, peer))).createConfirmChannel()
+  await channel.assertQueue('jobs')
+  const confirmed: string[] = []
+  const send = (text: string) =>
+    new Promise<void>((resolve) =>
+      channel.sendToQueue('jobs', Buffer.from(text), {}, (error) => {
+        if (!error) confirmed.push(text)
+        resolve()
+      }),
+    )
+  await send('before')
+  faults.quota = 0
+  const failing = send('failing')
+  await until(() => peer.broker.pressure.shortage !== undefined, 5_000, 'the failed write')
+  assert.equal(confirmed, ['before'])
+  faults.quota = Number.POSITIVE_INFINITY
+  await failing
+  await send('after')
+  const records = await peer.queue('jobs', { codec: 'bytes' }).browse()
+  const stored = records.map(({ value }) => Buffer.from(value).toString())
+  assert.ok(confirmed.includes('after'))
+  assert.equal(
+    stored.filter((text) => confirmed.includes(text)),
+    confirmed,
+  )
+})
+
 test('status says who consumes, and how many messages they have', async ({ use }) => {
   const { peer, client } = await clientOf(use)
   await client.open()
