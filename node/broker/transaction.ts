@@ -7,6 +7,7 @@ import { Work } from '../base/wire/work.ts'
 import type { CommitAck, Write } from '../messaging/commit/commits.ts'
 import { isRefusing, noRules } from '../messaging/lending/rules.ts'
 import { tooLong } from '../messaging/lending/settings.ts'
+import type { Admission } from '../messaging/queue/intake.ts'
 import type { Settleable } from './consumer.ts'
 import { type Destination, Destinations, valueFor } from './destinations.ts'
 import type { Envelope } from './envelope.ts'
@@ -103,6 +104,8 @@ async function admit(parts: BrokerParts, routed: readonly Routed[]): Promise<Wri
     if (destination.guarded !== undefined) await parts.topics.gate.check(destination.guarded, body, envelope.headers)
   const writes: Write[] = []
   const ahead = new Map<TopicName, { count: number; bytes: number }>()
+  /** For each queue that needs no decision for each message, the check of its last message, which covers all. */
+  const lastChecks = new Map<TopicName, () => Promise<Admission>>()
   for (const { destination, body, isForced } of routed)
     for (const target of destination.targets) {
       const { name: topic, key, headers = {} } = target
@@ -110,13 +113,16 @@ async function admit(parts: BrokerParts, routed: readonly Routed[]): Promise<Wri
       if (!isAdmitted && (target.mustAdmit || catalog.has(topic))) {
         const { count, bytes } = ahead.get(topic) ?? { count: 0, bytes: 0 }
         const letter = { value: body, headers: destination.headers }
-        const admission = await intake.admit(topic, letter, destination.envelope.expiresMs, { count, bytes })
+        const check = () => intake.admit(topic, letter, destination.envelope.expiresMs, { count, bytes })
+        if (!target.mustAdmit) lastChecks.set(topic, check)
+        const admission = target.mustAdmit ? await check() : 'admitted'
         if (admission === 'refused') throw tooLong(topic)
         if (admission === 'dropped') continue
         ahead.set(topic, { count: count + 1, bytes: bytes + body.length })
       }
       writes.push({ topic, key, headers, value: valueFor(target, body) })
     }
+  for (const [topic, check] of lastChecks) if ((await check()) === 'refused') throw tooLong(topic)
   return writes
 }
 
