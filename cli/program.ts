@@ -14,6 +14,7 @@ import { addFriends } from './command/friends.ts'
 import { group } from './command/group.ts'
 import { addInventory } from './command/inventory.ts'
 import { addInvite } from './command/invite.ts'
+import { job } from './command/job.ts'
 import { link } from './command/link.ts'
 import { log } from './command/log.ts'
 import { namespace } from './command/namespace.ts'
@@ -69,7 +70,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   ],
   Topics: [topic, addPub, addSub, addRequest, addRespond, addWhy],
   'Consumer groups': [addConsume, group],
-  Queues: [queue, schedule],
+  Queues: [queue, job, schedule],
   Exchanges: [exchange],
   Subjects: [subject],
   Logs: [log, transaction],

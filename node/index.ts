@@ -7,6 +7,7 @@ import type { Gateway, GatewayOptions } from './gateway/http/server.ts'
 import type { PeerOptions } from './peer/options.ts'
 
 export { type ErrorCode, type ErrorData, GrapevineError, isError } from './base/errors.ts'
+export { FinalError, RetryAfter } from './base/job-errors.ts'
 export { limits } from './base/limits.ts'
 export type * from './base/types.ts'
 export { version } from './base/version.ts'

@@ -159,6 +159,11 @@ function defineSend(command: Command): Command {
       argumentOf,
     )
     .option(
+      '--job-id <id>',
+      'name the job, for the `job` commands. A job that the queue knows is not sent again',
+      argumentOf,
+    )
+    .option(
       '--expires <duration>',
       'the time to live: the messages expire if no consumer has received them within this time',
       period,
@@ -188,6 +193,7 @@ function defineAck(command: Command): Command {
     .option('--delay <duration>', 'with --nack: redeliver the messages only after this delay', period)
     .addOption(reject.conflicts(['release', 'extend']))
     .addOption(release.conflicts('extend'))
+    .option('--reason <text>', 'with --nack or --reject: why the messages have failed', argumentOf)
     .addOption(extend.argParser(period))
     .action(settle)
 }

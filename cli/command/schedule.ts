@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import type { ScheduleSummary } from '../../node/index.ts'
+import type { Schedule, ScheduleSummary } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { argumentOf } from '../input/text.ts'
 import { notFound } from '../noun/existing.ts'
@@ -17,6 +17,9 @@ interface AddOptions extends PlaceOptions {
   every?: number
   repeat?: number
   cron?: string
+  timeZone?: string
+  missed?: Schedule['missed']
+  name?: string
 }
 
 export const schedule: Noun = {
@@ -34,12 +37,13 @@ export const schedule: Noun = {
     },
     cancel: {
       description: 'Cancel a schedule. The messages that it has already sent stay.',
-      define: (command) => command.argument('<id>', 'the id, as `schedule list` shows it').action(cancel),
+      define: (command) => command.argument('<id>', 'the id or the name, as `schedule list` shows it').action(cancel),
     },
   },
 }
 
 function defineAdd(command: Command): Command {
+  const missed = new Option('--missed <rule>', 'what to send for the times that an outage has missed (default: once)')
   return command
     .argument('<value>', 'the message', argumentOf)
     .addOption(new Option('--queue <queue>', 'send to this queue').conflicts(['exchange', 'subject']))
@@ -50,15 +54,19 @@ function defineAdd(command: Command): Command {
     .option('--delay <duration>', 'wait this long before the first message, or after each time of --cron', period)
     .option('--every <duration>', 'repeat the message with this period', period)
     .option('--repeat <n>', 'repeat the message this many times (default with --every: until it is cancelled)', count)
-    .option('--cron <expression>', "send the message at these times, in UTC, such as '0 9 * * MON-FRI'", argumentOf)
+    .option('--cron <expression>', "send the message at these times, such as '0 9 * * MON-FRI'", argumentOf)
+    .option('--time-zone <zone>', 'the time zone of --cron, such as Europe/Berlin (default: UTC)', argumentOf)
+    .addOption(missed.choices(['once', 'skip', 'all']))
+    .option('--name <name>', 'replace the schedule that has this name and destination', argumentOf)
     .action(add)
 }
 
 async function add(value: string, options: AddOptions): Promise<void> {
   const { queue, exchange, route, subject, header: headers, delay: delayMs, every: periodMs, cron } = options
-  const { repeat = periodMs === undefined ? 0 : -1 } = options
+  const { repeat = periodMs === undefined ? 0 : -1, timeZone, missed, name } = options
+  const times = { delayMs, periodMs, repeat, cron, timeZone, missed, name }
   const message = { queue, exchange, route, subject, headers, value, codec: 'text' as const }
-  const id = await withPeer(options, ({ peer }) => peer.schedules.add(message, { delayMs, periodMs, repeat, cron }))
+  const id = await withPeer(options, ({ peer }) => peer.schedules.add(message, times))
   await (options.json ? writeJson({ id }) : write(`${id}\n`))
 }
 
@@ -71,8 +79,9 @@ async function list(options: PlaceOptions): Promise<void> {
     new Date(each.nextAt).toISOString(),
     repetitionOf(each),
     String(each.sent),
+    each.name ?? '-',
   ])
-  await write(table(['SCHEDULE', 'DESTINATION', 'NEXT', 'REPEATS', 'SENT'], rows))
+  await write(table(['SCHEDULE', 'DESTINATION', 'NEXT', 'REPEATS', 'SENT', 'NAME'], rows))
 }
 
 function destinationOf({ queue, exchange, subject, namespace }: ScheduleSummary): string {
@@ -80,9 +89,9 @@ function destinationOf({ queue, exchange, subject, namespace }: ScheduleSummary)
   return exchange === undefined ? `queue ${queue}` : `exchange ${exchange}`
 }
 
-function repetitionOf({ cron, repeat = 0, periodMs = 0 }: ScheduleSummary): string {
+function repetitionOf({ cron, timeZone, repeat = 0, periodMs = 0 }: ScheduleSummary): string {
   const times = repeat === -1 ? '' : `${repeat} times `
-  return [cron, repeat !== 0 && `${times}every ${agoText(0, periodMs)}`].filter(Boolean).join(', ') || '-'
+  return [cron, timeZone, repeat !== 0 && `${times}every ${agoText(0, periodMs)}`].filter(Boolean).join(', ') || '-'
 }
 
 async function cancel(id: string, options: PlaceOptions): Promise<void> {

@@ -15,7 +15,7 @@ export function addConsumerOptions(
   return command
     .option(
       '--exec <command>',
-      `run this shell command for each ${unit}, with the value on stdin. Exit code 0 acknowledges the ${unit}. After any other exit code, the ${unit} is redelivered with a delay that starts at 1s and doubles up to 5m`,
+      `run this shell command for each ${unit}, with the value on stdin. Exit code 0 acknowledges the ${unit}. After any other exit code, the ${unit} is redelivered with a delay that starts at 1s and doubles up to 5m, unless its queue has a back-off`,
     )
     .option(
       '--concurrency <n>',

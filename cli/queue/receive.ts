@@ -73,14 +73,17 @@ export async function settle(
     reject?: boolean
     release?: boolean
     extend?: number
+    reason?: string
   },
 ): Promise<void> {
-  const { delay, extend = 0 } = options
+  const { delay, extend = 0, reason } = options
   const how = (['nack', 'reject', 'release', 'extend'] as const).find((name) => options[name] !== undefined) ?? 'ack'
   if (delay !== undefined && how !== 'nack') {
     const sentence = '--delay needs --nack, because an acknowledged message is not redelivered'
     throw new GrapevineError('InvalidOption', sentence, { option: 'delay' })
   }
+  if (reason !== undefined && how !== 'nack' && how !== 'reject')
+    throw new GrapevineError('InvalidOption', '--reason needs --nack or --reject', { option: 'reason' })
   const done = outcomes[how]
   let failures = 0
   await withExistingQueue(name, options, async (queue, opened) => {
@@ -105,7 +108,8 @@ export async function settle(
 
   async function act(queue: ByteQueue, receipt: string): Promise<string> {
     const settling = queue.byReceipt(receipt)
-    if (how === 'nack') await settling.nack({ delayMs: delay })
+    if (how === 'nack') await settling.nack({ delayMs: delay, reason })
+    else if (how === 'reject') await settling.reject({ reason })
     else if (how === 'extend') await settling.extend(extend)
     else await settling[how]()
     return done

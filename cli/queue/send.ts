@@ -1,4 +1,4 @@
-import type { SendOptions } from '../../node/index.ts'
+import { GrapevineError, type SendOptions } from '../../node/index.ts'
 import { confirmationsFor, type Opened } from '../connect/open.ts'
 import { type SourceOptions, sourceOf } from '../input/source.ts'
 import { tellCount, writeJson } from '../output.ts'
@@ -13,6 +13,7 @@ interface SendArguments extends QueueCommandOptions, SourceOptions {
   groupId?: string
   stickyGroup?: string
   dedupId?: string
+  jobId?: string
   expires?: number
   confirm?: number
   timeout?: number
@@ -29,6 +30,7 @@ export async function send(name: string, values: string[], options: SendArgument
     try {
       for await (const { value } of source.records()) {
         if (stop.aborted || window.failed.aborted) break
+        if (options.jobId !== undefined && result.published > 0) throw oneJobOnly()
         result.published++
         const sending = queue.send(value, settings).then(({ copies }) => {
           result.confirmed++
@@ -56,6 +58,11 @@ export async function send(name: string, values: string[], options: SendArgument
   if (!isWhole) process.exitCode = 1
 }
 
+function oneJobOnly(): Error {
+  const sentence = '--job-id names one message, and the queue would drop the others: send each job with its own id'
+  return new GrapevineError('InvalidOption', sentence, { option: 'jobId' })
+}
+
 function settingsOf(options: SendArguments): SendOptions {
   return {
     delayMs: options.delay,
@@ -64,6 +71,7 @@ function settingsOf(options: SendArguments): SendOptions {
     groupId: options.groupId,
     stickyGroup: options.stickyGroup,
     dedupId: options.dedupId,
+    jobId: options.jobId,
     expiresMs: options.expires,
     headers: options.header,
     timeoutMs: options.timeout,

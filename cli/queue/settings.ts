@@ -4,10 +4,11 @@ import type { GroupSettings, Queue, QueueRules, QueueRulesChange } from '../../n
 import { argumentOf } from '../input/text.ts'
 import { count, period, size } from '../options/argument.ts'
 
-type SameName = Exclude<keyof QueueRules, `${string}Ms` | 'deadLetterExchange' | 'deadLetterRoute'>
+type Limit = 'keepResultsBytes' | 'maxInFlight' | 'maxInFlightPerTenant' | 'maxRate' | 'maxRatePerTenant'
+type SameName = Exclude<keyof QueueRules, `${string}Ms` | 'deadLetterExchange' | 'deadLetterRoute' | Limit>
 
 /** A value is `false` if the option was given with `--no-`. */
-export interface SettingOptions extends Pick<QueueRules, SameName> {
+export interface SettingOptions extends Pick<QueueRules, SameName>, Partial<Record<Limit, number>> {
   visibility?: number
   messageTtl?: number | false
   messageDelay?: number | false
@@ -16,6 +17,8 @@ export interface SettingOptions extends Pick<QueueRules, SameName> {
   deleteUnused?: number | false
   backoff?: number | false
   backoffMax?: number | false
+  keepResults?: number | false
+  ratePeriod?: number
 }
 
 const queueVisibility =
@@ -102,6 +105,18 @@ export function addAllSettings(command: Command): Command {
     .option('--no-backoff', 'deliver a returned message again at once (the default)')
     .option('--backoff-max <duration>', 'the longest wait of --backoff (default: 15m)', period)
     .option('--no-backoff-max', 'use the default for --backoff-max')
+    .option(
+      '--keep-results <duration>',
+      'keep the result or failure of each message with a job id for this long',
+      period,
+    )
+    .option('--no-keep-results', 'keep no results (the default)')
+    .option('--keep-results-bytes <size>', 'the disk space that results may keep in use (default: 1GiB)', size)
+    .option('--max-in-flight <n>', 'the maximum number of messages in flight, or 0 for no limit (default: 0)', count)
+    .option('--max-in-flight-per-tenant <n>', 'like --max-in-flight, for each tenant', count)
+    .option('--max-rate <n>', 'the maximum number of deliveries in a period, or 0 for no limit (default: 0)', count)
+    .option('--max-rate-per-tenant <n>', 'like --max-rate, for each tenant', count)
+    .option('--rate-period <duration>', 'the period of --max-rate and --max-rate-per-tenant (default: 1s)', period)
     .option('--paused', 'accept messages, but deliver none, as after `queue pause`')
     .option('--no-paused', 'deliver messages (the default)')
 }
@@ -110,6 +125,7 @@ export function addAllSettings(command: Command): Command {
 export function settingsIn(options: SettingOptions): QueueRulesChange {
   const orNone = <T>(given: T | false) => (given === false ? null : given)
   const whole = (ms: number | false | undefined) => (typeof ms === 'number' ? Math.round(ms) : orNone(ms))
+  const limit = (given: number | undefined) => (given === 0 ? null : given)
   const all = {
     fifo: options.fifo,
     visibilityMs: options.visibility,
@@ -134,6 +150,13 @@ export function settingsIn(options: SettingOptions): QueueRulesChange {
     backoffMs: whole(options.backoff),
     backoffMaxMs: whole(options.backoffMax),
     paused: options.paused,
+    keepResultsMs: whole(options.keepResults),
+    keepResultsBytes: options.keepResultsBytes,
+    maxInFlight: limit(options.maxInFlight),
+    maxInFlightPerTenant: limit(options.maxInFlightPerTenant),
+    maxRate: limit(options.maxRate),
+    maxRatePerTenant: limit(options.maxRatePerTenant),
+    ratePeriodMs: whole(options.ratePeriod),
   } satisfies Record<keyof QueueRules, unknown>
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined))
 }

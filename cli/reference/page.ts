@@ -10,7 +10,8 @@ const background: Readonly<Record<string, string>> = {
   Peers: '[Deployment](../operate/deployment.md) and [Cluster](../operate/cluster.md)',
   Topics: '[Topics](../concepts/topics.md) and [Requests](../concepts/requests.md)',
   'Consumer groups': '[Groups](../concepts/groups.md)',
-  Queues: '[Queues](../concepts/queues.md) and [Commits and schedules](../concepts/commits.md)',
+  Queues:
+    '[Queues](../concepts/queues.md), [Jobs](../concepts/jobs.md) and [Commits and schedules](../concepts/commits.md)',
   Exchanges: '[Routing](../concepts/routing.md) and [AMQP](../protocols/amqp.md)',
   Logs: '[Logs](../concepts/logs.md) and [Kafka](../protocols/kafka.md)',
   Users: '[Security](../operate/security.md)',

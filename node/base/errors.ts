@@ -16,6 +16,10 @@ export interface ErrorData {
   QueueFull: { limitBytes: number }
   /** The queue has reached its `maxLength` or `maxBytes`. Consume some messages, or send again later. */
   QueueTooLong: { queue: string }
+  /** The queue does not know the job. It was never sent, was purged, or its result is no longer kept. */
+  NoJob: { queue: string; id: string }
+  /** The job has failed for good, or was cancelled. `errors` has the reasons of its last attempts. */
+  JobFailed: { queue: string; id: string; state: 'failed' | 'cancelled'; errors: string[] }
   /**
    * Too few other peers stored the record in time. For a topic or a queue, this peer has the record on disk and
    * continues to replicate it. For a log, the record may or may not be committed later. `feed` is empty if a new peer
@@ -159,8 +163,8 @@ export interface ErrorData {
   TooManyRequests: { topic: string; limit: number }
   /** No response arrived in time. A responder may have handled the request. */
   RequestTimeout: { topic: string; timeoutMs: number }
-  /** The request handler on the peer `by` threw an error. `reason` describes that error. */
-  RequestFailed: { topic: string; by: string; reason: string }
+  /** The request handler on the peer `by` threw an error. `reason` describes that error, and `code` is its code. */
+  RequestFailed: { topic: string; by: string; reason: string; code?: string | number }
   /** The peer's local HTTP API rejected a request with this HTTP `status`, or is unreachable (`status` is 0). */
   ApiFailed: { status: number }
 }

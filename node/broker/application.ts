@@ -1,8 +1,9 @@
 /** Implements `peer.commit` and `peer.schedules` for applications, which use the stored names of all namespaces. */
+
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
-import { checkMessage, checkSchedule, checkWork } from '../base/message/addressed.ts'
-import type { AddressedMessage, CommitWork, ScheduleSummary, Schedules } from '../base/types.ts'
+import { checkSchedule, checkWork, isRepeating } from '../base/message/addressed.ts'
+import type { AddressedMessage, CommitWork, Headers, ScheduleSummary, Schedules } from '../base/types.ts'
 import { invalidOption } from '../base/validate.ts'
 import { shown } from '../base/wire/given.ts'
 import { defaultNamespace, nameOf, namespaceOf, storedNameOf } from '../base/wire/namespace.ts'
@@ -10,7 +11,9 @@ import { parseTopic } from '../base/wire/topic.ts'
 import { headersOf, headersToResend } from '../messaging/lending/headers.ts'
 import { checkSendOptions } from '../messaging/queue/settings.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
+import type { Envelope } from './envelope.ts'
 import { BrokerError } from './errors.ts'
+import { membersOf } from './flow.ts'
 import { Guard } from './guard.ts'
 import type { BrokerParts } from './parts.ts'
 import { anybody } from './permissions.ts'
@@ -27,13 +30,15 @@ export class Application {
     this.schedules = {
       // Only the HTTP API passes `user`.
       add: async (message, schedule, user?: string) => {
-        checkSchedule(schedule)
-        const id = Buffer.from(parts.random.bytes(16)).toString('hex')
-        const { envelope, body } = sendOf(checkMessage(message))
+        checkSchedule(message, schedule)
+        const { envelope, body } = sendOf(message)
         await this.#prepareQueues([message])
-        const send = this.#inNamespace({ envelope: { ...envelope, schedule: { ...schedule, id, user } }, body })
-        await this.#commit({ sends: [send], acks: [] })
-        return id
+        const send = this.#inNamespace({ envelope, body })
+        const name = schedule.name ?? (isRepeating(schedule) ? message.dedupId : undefined)
+        const namespace = send.guard?.namespace ?? defaultNamespace
+        const definition = { namespace, envelope: send.envelope, schedule: { ...schedule, name }, user, body }
+        const store = (own: Envelope) => this.#commit({ sends: [{ ...send, envelope: own }], acks: [] })
+        return scheduler.add(definition, store)
       },
       list: async () => {
         const found: ScheduleSummary[] = []
@@ -46,8 +51,12 @@ export class Application {
 
   async commit(work: CommitWork): Promise<void> {
     const { send, ack } = checkWork(work)
-    const sends = send.map(sendOf)
-    await this.#prepareQueues(send)
+    const members = send.flatMap((message) => membersOf(message, this.#parts.random))
+    const sends = members.map(({ message, headers }) => sendOf(message, headers))
+    for (const { message, headers } of members)
+      if (headers !== undefined && this.#parts.temporary.has(parseTopic(message.queue as string)))
+        throw invalidOption('queue', `is ${shown(message.queue)}, which is temporary and cannot hold a job of a flow`)
+    await this.#prepareQueues(members.map(({ message }) => message))
     const acks = await Promise.all(ack.map((each) => this.#ackOf(each)))
     await this.#commit({ sends: sends.map((each) => this.#inNamespace(each)), acks })
   }
@@ -105,13 +114,17 @@ export class Application {
   }
 }
 
-function sendOf(message: AddressedMessage): TransactionSend {
-  const { queue, exchange, route = '', subject, priority, stickyGroup, expiresMs, dedupId } = message
+function sendOf(message: AddressedMessage, flowHeaders?: Headers): TransactionSend {
+  const { queue, exchange, route = '', subject, priority, stickyGroup, expiresMs, dedupId, jobId } = message
   const envelope = {
     exchange,
     routes: subject === undefined ? [queue ?? route] : [],
     subject: subject === undefined ? undefined : { name: subject },
-    headers: { ...headersToResend(message.headers ?? {}, priority), ...headersOf({ priority, stickyGroup }, 0) },
+    headers: {
+      ...headersToResend(message.headers ?? {}, priority),
+      ...headersOf({ priority, stickyGroup, jobId }, 0),
+      ...flowHeaders,
+    },
     key: message.groupId,
     rank: priority ?? 0,
     expiresMs,

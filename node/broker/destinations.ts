@@ -116,14 +116,26 @@ export class Destinations {
 
   #scheduled(
     envelope: Envelope,
-    { id, user, delayMs, repeat = 0, periodMs, cron }: NonNullable<Envelope['schedule']>,
+    {
+      id,
+      user,
+      naming,
+      delayMs,
+      repeat = 0,
+      periodMs,
+      cron,
+      timeZone,
+      missed,
+      name,
+    }: NonNullable<Envelope['schedule']>,
     occurrence: Occurrence,
   ): Target {
     const prefix = prefixOf({
       id: id ?? Buffer.from(this.#parts.random.bytes(16)).toString('hex'),
       namespace: this.#guard.namespace,
       envelope: { ...envelope, dedupId: undefined, schedule: undefined },
-      schedule: { delayMs, repeat, periodMs, cron },
+      schedule: { delayMs, repeat, periodMs, cron, timeZone, missed, name },
+      naming,
       occurrence,
       user: user ?? (repeat === 0 && cron === undefined ? undefined : this.#accountFor(envelope)),
     })

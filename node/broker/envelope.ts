@@ -22,5 +22,13 @@ export interface Envelope {
   /** A queue drops a message if it received a message with the same id within the last five minutes. */
   readonly dedupId?: string | undefined
   /** If set, the message is stored now, and sent to its destination when it is due. */
-  readonly schedule?: (Schedule & { readonly id?: string | undefined; readonly user?: string | undefined }) | undefined
+  readonly schedule?: (Schedule & ScheduleOrigin) | undefined
+}
+
+export interface ScheduleOrigin {
+  readonly id?: string | undefined
+  /** The schedule ends when this user of the cluster may no longer send the message. */
+  readonly user?: string | undefined
+  /** Set for a schedule with a name. See `schedule-names.ts`. */
+  readonly naming?: { readonly addedAt: number; readonly replaces: string | undefined } | undefined
 }

@@ -3,21 +3,27 @@
  * that replicates the queue consumes. One atomic commit sends the message, stores its next occurrence, and acknowledges
  * the record. See docs/internals/queues.md, "Schedules".
  */
+
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { scheduleHeaders, sendHeaders } from '../base/message/headers.ts'
 import type { Timer } from '../base/ports.ts'
+import { expecting } from '../base/tasks.ts'
 import type { TopicName } from '../base/types.ts'
+import { invalidOption } from '../base/validate.ts'
+import { shown } from '../base/wire/given.ts'
 import { schedulesTopic } from '../base/wire/topic.ts'
 import type { EntryKind } from '../cluster/registry/kind.ts'
 import type { Registry, RegistrySync } from '../cluster/registry/registry.ts'
 import type { DeliveredRecord } from '../messaging/lending/client/delivered-record.ts'
 import type { Letter } from '../messaging/queue/intake.ts'
 import type { Address } from '../messaging/routing/routing.ts'
+import type { Envelope, ScheduleOrigin } from './envelope.ts'
 import { BrokerError, brokerErrors } from './errors.ts'
 import { Guard } from './guard.ts'
 import type { BrokerParts } from './parts.ts'
 import { anybody } from './permissions.ts'
+import { type Definition, keyOf, ScheduleNames } from './schedule-names.ts'
 import { firstOccurrence, nextOccurrence, prefixOf, type Scheduled, scheduledIn } from './scheduled.ts'
 import { commit } from './transaction.ts'
 
@@ -31,6 +37,7 @@ export interface SchedulerOptions extends Pick<RegistrySync, 'tell'> {
 
 export class Scheduler {
   readonly #options: SchedulerOptions
+  readonly #names: ScheduleNames
   #isRunning = false
   #isOpen = false
   #isStored = false
@@ -38,6 +45,7 @@ export class Scheduler {
 
   constructor(options: SchedulerOptions) {
     this.#options = options
+    this.#names = new ScheduleNames(options)
   }
 
   /** Call this once the peer has opened its stored topics. */
@@ -69,16 +77,28 @@ export class Scheduler {
 
   /** Yields the schedules of all namespaces that have not ended. */
   async *list(): AsyncGenerator<Scheduled & { body: Uint8Array }> {
-    const { queues, placement } = this.#options.parts
+    const { queues, placement, view } = this.#options.parts
     if ((await queues.find(schedulesTopic)) === undefined && !placement.has(schedulesTopic)) return
     // The next occurrence is stored a moment before the current one is acknowledged.
     const seen = new Set<string>()
+    await view.refresh()
     for await (const { value } of (await queues.openWithCurrentSettings(schedulesTopic)).browseAll(undefined)) {
       const each = scheduledIn(value)
-      if (seen.has(each.id) || this.#isCancelled(each.id)) continue
+      if (seen.has(each.id) || this.#isCancelled(each.id) || !this.#names.isInForce(each)) continue
       seen.add(each.id)
       yield each
     }
+  }
+
+  /** Resolves with the id of the schedule. `store` commits the message with the given envelope. */
+  async add(definition: Definition, store: (envelope: Envelope) => Promise<void>): Promise<string> {
+    const { envelope, schedule, user } = definition
+    const storeAs = (origin: ScheduleOrigin, dedupId: string | undefined) =>
+      store({ ...envelope, dedupId, schedule: { ...schedule, ...origin, user } })
+    if (schedule.name !== undefined) return this.#names.add(definition, (origin) => storeAs(origin, origin.id))
+    const id = Buffer.from(this.#options.parts.random.bytes(16)).toString('hex')
+    await storeAs({ id }, envelope.dedupId)
+    return id
   }
 
   /** Stores a dead letter that has reached a delayed exchange. Rejects like a publish. */
@@ -103,14 +123,21 @@ export class Scheduler {
     await topics.append(schedulesTopic, record, { confirm: 'auto', timeoutMs: limits.confirmTimeoutMs, isForced: true })
   }
 
-  /** Resolves with false if there is no such schedule. Rejects with `RegistryFull`. */
-  async cancel(id: string): Promise<boolean> {
+  /** Resolves with false if there is no such schedule. Rejects with `RegistryFull` or `InvalidOption`. */
+  async cancel(idOrName: string): Promise<boolean> {
+    const named: Scheduled[] = []
     for await (const each of this.list()) {
-      if (each.id !== id) continue
-      await this.#mark(id, 'cancelled')
-      return true
+      if (each.id === idOrName) return this.#cancel(each)
+      if (each.schedule.name === idOrName) named.push(each)
     }
-    return false
+    if (named.length > 1)
+      throw invalidOption('name', `${shown(idOrName)} belongs to several schedules: cancel one by its id`)
+    return named[0] !== undefined && this.#cancel(named[0])
+  }
+
+  async #cancel(scheduled: Scheduled): Promise<true> {
+    await (scheduled.naming === undefined ? this.#mark(scheduled.id, 'cancelled') : this.#names.cancel(scheduled))
+    return true
   }
 
   #isCancelled(id: string): boolean {
@@ -137,45 +164,69 @@ export class Scheduler {
     const queue = await this.#options.parts.queues.openWithCurrentSettings(schedulesTopic)
     const seat = { id: this.#options.parts.queues.logs.nextSeat() }
     for await (const record of queue.consume({ concurrency: limits.scheduleConcurrency }, seat))
-      this.#send(record)
-        .catch((error) => (isPermanent(error) ? record.ack() : record.nack({ delayMs: limits.scheduleRetryMs })))
+      this.#onDue(record)
+        .catch((error) => (isPermanent(error) ? this.#end(record) : Promise.reject(error)))
+        .catch(() => record.nack({ delayMs: limits.scheduleRetryMs }))
         .catch(this.#options.parts.clock.tasks.reporting('settle a schedule', brokerErrors))
   }
 
-  async #send(record: DeliveredRecord<Uint8Array>): Promise<void> {
+  async #end(record: DeliveredRecord<Uint8Array>): Promise<void> {
+    const scheduled = await Promise.resolve(record.value).then(scheduledIn).catch(expecting('SyntaxError'))
+    if (scheduled !== undefined) await this.#names.onDue(scheduled, true)
+    await record.ack()
+  }
+
+  /** A young schedule may be about to get its name, so only an old one is removed. */
+  #setAside(record: DeliveredRecord<Uint8Array>, addedAt: number): Promise<void> {
+    const ageMs = this.#options.parts.clock.now() - addedAt
+    return ageMs > limits.scheduleNamingMs ? record.ack() : record.nack({ delayMs: Math.max(100, ageMs) })
+  }
+
+  async #onDue(record: DeliveredRecord<Uint8Array>): Promise<void> {
     const { parts } = this.#options
     const { body, ...scheduled } = scheduledIn(record.value)
-    const { id, namespace, occurrence } = scheduled
+    const { id, naming } = scheduled
     if (this.#isCancelled(id)) {
       await record.ack()
       return this.#mark(id, '')
     }
-    if (this.#isRevoked(scheduled)) {
-      await record.ack()
-      const [user = '', action] = [scheduled.user, `ended the schedule ${id}, whose user may no longer send it`]
-      parts.events.report({ type: 'changed', protocol: 'schedule', user, address: '', action, time: parts.clock.now() })
-      return
-    }
+    if (naming !== undefined) await (parts.view.barrier() ?? parts.view.refresh())
+    if (naming !== undefined && !this.#names.isInForce(scheduled)) return this.#setAside(record, naming.addedAt)
+    if (!this.#isRevoked(scheduled)) return this.#send(record, scheduled, body)
+    await this.#end(record)
+    const action = `ended the schedule ${id}, whose user may no longer send it`
+    const user = scheduled.user ?? ''
+    parts.events.report({ type: 'changed', protocol: 'schedule', user, address: '', action, time: parts.clock.now() })
+  }
+
+  async #send(record: DeliveredRecord<Uint8Array>, scheduled: Scheduled, body: Uint8Array): Promise<void> {
+    const { parts } = this.#options
+    const { id, namespace, occurrence, schedule } = scheduled
+    const now = parts.clock.now()
+    const isSkipped = schedule.missed === 'skip' && now - occurrence.at > limits.scheduleLateMs
+    const following = nextOccurrence(scheduled, now)
+    const next = following && isSkipped ? { ...following, number: occurrence.number } : following
     // After a merge of clusters, a schedule may be stored twice. The ids make one series of the two.
-    const dedupId = `${id}/${occurrence.number}`
+    const step = isSkipped ? `${id}/${occurrence.number}/${occurrence.at}` : `${id}/${occurrence.number}`
+    // A schedule and its replacement may both be due at the same time.
+    const isShared = scheduled.naming !== undefined && schedule.cron !== undefined
+    const dedupId = isShared ? `${keyOf(scheduled)}/${occurrence.at}/${occurrence.left}` : step
     const headers = {
       ...scheduled.envelope.headers,
       [scheduleHeaders.id]: id,
       [scheduleHeaders.occurrence]: String(occurrence.number),
     }
-    const next = nextOccurrence(scheduled, parts.clock.now())
     const stored = next && {
       topic: schedulesTopic,
       key: undefined,
-      headers: { [sendHeaders.notBefore]: String(next.at), [sendHeaders.dedup]: dedupId },
+      headers: { [sendHeaders.notBefore]: String(next.at), [sendHeaders.dedup]: step },
       value: Buffer.concat([prefixOf({ ...scheduled, occurrence: next }), body]),
     }
     // A full queue must not hold up the other queues of a delayed message. A series waits, or it would have no limit.
     const isForced = next === undefined && occurrence.number === 0
-    const work = {
-      sends: [{ envelope: { ...scheduled.envelope, headers, dedupId, isExempt: true }, body, isForced }],
-      acks: [record.settlement],
-    }
+    const send = { envelope: { ...scheduled.envelope, headers, dedupId, isExempt: true }, body, isForced }
+    const work = { sends: isSkipped ? [] : [send], acks: [record.settlement] }
+    await this.#names.onDue(scheduled, next === undefined)
     await commit(parts, new Guard(anybody, namespace), work, stored === undefined ? [] : [stored])
   }
 }

@@ -1,7 +1,7 @@
 /** Implements `peer.commit` and `peer.schedules` over the local API. */
 import { GrapevineError, isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
-import { checkMessage, checkSchedule, checkWork } from '../base/message/addressed.ts'
+import { checkSchedule, checkWork } from '../base/message/addressed.ts'
 import type { AddressedMessage, CommitWork, Schedules } from '../base/types.ts'
 import type { Input } from '../gateway/http/api/api.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
@@ -24,8 +24,8 @@ export function remoteSchedules(owner: RemoteOwner): Schedules {
   return {
     async add(message, schedule) {
       owner.assertOpen()
-      checkSchedule(schedule)
-      const body = checkSize({ message: jsonOf(checkMessage(message)), schedule })
+      checkSchedule(message, schedule)
+      const body = checkSize({ message: jsonOf(message), schedule })
       return (await owner.track(owner.link.ask('POST /v1/schedule/add', body))).id
     },
     list: () => owner.ask('GET /v1/schedules'),
@@ -41,6 +41,10 @@ function checkSize<B>(body: B): B {
   throw new GrapevineError('RecordTooLarge', sentence, { bytes, limitBytes })
 }
 
-function jsonOf({ codec, value, ...rest }: AddressedMessage): Input<'POST /v1/schedule/add'>['message'] {
-  return { ...rest, value: Buffer.from(codecOf(codec).encode(value)).toString('base64') }
+function jsonOf({ codec, value, children, ...rest }: AddressedMessage): Input<'POST /v1/schedule/add'>['message'] {
+  return {
+    ...rest,
+    children: children?.map(jsonOf),
+    value: Buffer.from(codecOf(codec).encode(value)).toString('base64'),
+  }
 }

@@ -35,6 +35,8 @@ interface Delivered extends DeliveredRef {
   fields: Fields
   attempt: number
   fencingToken: number
+  visibilityMs: number | undefined
+  keepsResults: boolean | undefined
   /**
    * True if the record may have crashed a client before. The application may read such a record only after the peer has
    * confirmed our `take` message, so that another crash counts as an attempt for this record.
@@ -159,17 +161,17 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
     // Ignore records that arrive while we are ending. The peer requeues them when it receives our `end` message.
     if (this.isOver) return
     const { head, body } = openFrame(bytes, consumerDeliveryHead)
-    const { first, attempt, fencingToken, fencingTokens, isSuspect = false } = head
+    const { first, attempt, fencingToken, fencingTokens, isSuspect = false, visibilityMs, keepsResults } = head
     const all = fieldsOf(head, body, this.#parts.topic, this.#parts.codec)
     for (const [at, fields] of all.entries()) {
       const delivered = { attempt, fencingToken: fencingTokens?.[at] ?? fencingToken, isAlone: all.length === 1 }
-      this.#inbox.set(first + at, { number: first + at, fields, isSuspect, ...delivered })
+      this.#inbox.set(first + at, { number: first + at, fields, isSuspect, visibilityMs, keepsResults, ...delivered })
     }
     this.serve()
   }
 
   #recordOf(delivered: Delivered): RemoteRecord<T> | undefined {
-    const { fields, attempt, fencingToken } = delivered
+    const { fields, attempt, fencingToken, visibilityMs, keepsResults } = delivered
     const { group } = this.#parts
     const connection = this.#stream?.connection
     const settle = (settlement: Settlement, makeLeaseLost: MakeLeaseLost) =>
@@ -177,7 +179,7 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
         ? this.#settle(delivered, settlement, makeLeaseLost)
         : Promise.reject(this.#connectionError(makeLeaseLost))
     try {
-      return new RemoteRecord<T>(fields, { attempt, fencingToken, group }, settle)
+      return new RemoteRecord<T>(fields, { attempt, fencingToken, group, visibilityMs, keepsResults }, settle)
     } catch (error) {
       if (isError(error, 'CodecFailed')) return undefined
       throw error

@@ -3,6 +3,7 @@
  * only this client's consumers.
  */
 
+import type { Handler, Worker, WorkOptions } from '../base/types/job.ts'
 import type {
   ConsumeOptions,
   Group,
@@ -17,10 +18,12 @@ import { parseTopic } from '../base/wire/topic.ts'
 import { wireOptions, wirePosition } from '../gateway/http/frame.ts'
 import type { DeadLettersJson } from '../gateway/http/record-json.ts'
 import { checkPosition } from '../messaging/group/settings.ts'
+import { RunningWorker } from '../messaging/job/worker.ts'
 import { notReceived } from '../messaging/lending/client/delivery.ts'
 import { browseMax } from '../messaging/queue/queue.ts'
 import { checkIds, checkMax, type RedriveOptions } from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
+import { processClock } from './clock.ts'
 import { type GroupRef, RemoteConsumer } from './consumer.ts'
 import { remoteEvents } from './events.ts'
 import { RemoteMessage } from './message.ts'
@@ -63,6 +66,10 @@ export class RemoteGroup<T> implements Group<T> {
     }
     runTask('release a consumer', consumer.ended.then(release))
     return consumer
+  }
+
+  work(handler: Handler<T>, options?: WorkOptions): Worker {
+    return new RunningWorker(this, processClock, handler, options)
   }
 
   async status(): Promise<GroupStatus> {

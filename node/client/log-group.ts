@@ -1,5 +1,6 @@
 /** Implements a consumer group on a log over the local API. Each consumer is a separate member of the group. */
 
+import type { Handler, Worker, WorkOptions } from '../base/types/job.ts'
 import type {
   ConsumeOptions,
   GroupEvent,
@@ -43,6 +44,10 @@ export class RemoteLogGroup<T> implements LogGroup<T> {
 
   consume(options: ConsumeOptions = {}): AsyncIterable<LogGroupRecord<T>> {
     return this.#group.consume(options) as AsyncIterable<RemoteRecord<T> & { partition: number }>
+  }
+
+  work(handler: Handler<T>, options?: WorkOptions): Worker {
+    return this.#group.work(handler, options)
   }
 
   async status(): Promise<LogGroupStatus> {

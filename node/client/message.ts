@@ -1,6 +1,6 @@
 /** Decodes the records that arrive over the local API. */
 import { inspect } from 'node:util'
-import type { FeedId, Headers, Message, PeerId, PlainMessage, TopicName } from '../base/types.ts'
+import type { FeedId, Headers, Message, PeerId, PlainMessage, Settling, TopicName } from '../base/types.ts'
 import { openRecords } from '../base/wire/record.ts'
 import type { DeliveryHead } from '../gateway/http/delivery-frame.ts'
 import { restoreUnusual } from '../gateway/http/unusual-records.ts'
@@ -25,10 +25,10 @@ export class RemoteMessage<T> implements Message<T> {
   readonly offset: number
   readonly #bytes: Uint8Array
   readonly #codec: Codec
-  readonly #ack: () => Promise<void>
+  readonly #ack: Settling['ack']
   #value: { decoded: T } | undefined
 
-  constructor(fields: Fields, ack: () => Promise<void>) {
+  constructor(fields: Fields, ack: Settling['ack']) {
     this.topic = fields.topic
     this.key = fields.key
     this.headers = fields.headers
@@ -50,7 +50,7 @@ export class RemoteMessage<T> implements Message<T> {
   }
 
   /** Returns a function with no reference to this object, so that holding `ack` does not keep the value in memory. */
-  get ack(): () => Promise<void> {
+  get ack(): Settling['ack'] {
     return this.#ack
   }
 

@@ -1,45 +1,47 @@
 /** A message from `receive()`, which is settled by its receipt. */
-import type { Settling } from '../base/types.ts'
+import type { NackOptions, RejectOptions, Settling } from '../base/types.ts'
 import { checkExtension } from '../base/validate.ts'
+import type { Input } from '../gateway/http/api/api.ts'
 import type { BrokerRecord } from '../gateway/http/broker.ts'
-import { checkNackOptions } from '../messaging/lending/settings.ts'
+import { boundedJsonOf, checkNackOptions, checkRejectOptions } from '../messaging/lending/remarks.ts'
 import { type Fields, RemoteMessage } from './message.ts'
 import { runTask } from './tasks.ts'
 
-export type Settle = (
-  receipt: string,
-  act: 'ack' | 'nack' | 'reject' | 'extend' | 'release',
-  ms?: number,
-) => Promise<void>
+export type Settle = (settlement: Omit<Input<'POST /v1/queue/settle'>, 'queue' | 'options'>) => Promise<void>
 
 /** Settles a record by its receipt. It is a class instead of a set of closures, because every record needs one. */
 export class ReceiptSettling implements Settling {
   readonly #receipt: string
   readonly #settle: Settle
-  readonly ack: () => Promise<void>
+  readonly ack: Settling['ack']
 
+  /** `ack` acknowledges without a result. */
   constructor(receipt: string, settle: Settle, ack: () => Promise<void>) {
     this.#receipt = receipt
     this.#settle = settle
-    this.ack = ack
+    this.ack = async (options) => {
+      if (boundedJsonOf('result', options?.result) === undefined) return ack()
+      return settle({ receipt, act: 'ack', result: options?.result })
+    }
   }
 
-  async nack(options: { delayMs?: number } = {}): Promise<void> {
-    checkNackOptions(options)
-    await this.#settle(this.#receipt, 'nack', options.delayMs)
+  async nack(options: NackOptions = {}): Promise<void> {
+    const { delayMs: ms, ...others } = checkNackOptions(options)
+    await this.#settle({ receipt: this.#receipt, act: 'nack', ms, ...others })
   }
 
-  reject(): Promise<void> {
-    return this.#settle(this.#receipt, 'reject')
+  async reject(options: RejectOptions = {}): Promise<void> {
+    await this.#settle({ receipt: this.#receipt, act: 'reject', reason: checkRejectOptions(options) })
   }
 
-  async extend(ms: number): Promise<void> {
+  async extend(ms: number, options?: { progress?: unknown }): Promise<void> {
     checkExtension(ms)
-    await this.#settle(this.#receipt, 'extend', ms)
+    boundedJsonOf('progress', options?.progress)
+    await this.#settle({ receipt: this.#receipt, act: 'extend', ms, progress: options?.progress })
   }
 
   release(): Promise<void> {
-    return this.#settle(this.#receipt, 'release')
+    return this.#settle({ receipt: this.#receipt, act: 'release' })
   }
 }
 
@@ -71,16 +73,16 @@ export class RemoteQueueRecord<T> extends RemoteMessage<T> implements BrokerReco
     this.#settling = settling
   }
 
-  nack(options?: { delayMs?: number }): Promise<void> {
+  nack(options?: NackOptions): Promise<void> {
     return this.#settling.nack(options)
   }
 
-  reject(): Promise<void> {
-    return this.#settling.reject()
+  reject(options?: RejectOptions): Promise<void> {
+    return this.#settling.reject(options)
   }
 
-  extend(ms: number): Promise<void> {
-    return this.#settling.extend(ms)
+  extend(ms: number, options?: { progress?: unknown }): Promise<void> {
+    return this.#settling.extend(ms, options)
   }
 
   release(): Promise<void> {

@@ -4,6 +4,7 @@ import { singleFlight } from '../base/async.ts'
 import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { sendHeaders } from '../base/message/headers.ts'
+import type { Handler, JobHandle, Worker, WorkOptions } from '../base/types/job.ts'
 import type {
   BindOptions,
   BrowseOptions,
@@ -32,6 +33,8 @@ import type { BrokerQueue, BrokerRecord } from '../gateway/http/broker.ts'
 import { receivedHead, usualReceipt } from '../gateway/http/delivery-frame.ts'
 import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
+import { type JobCalls, PublicJob } from '../messaging/job/handle.ts'
+import { RunningWorker } from '../messaging/job/worker.ts'
 import { notReceived } from '../messaging/lending/client/delivery.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/lending/headers.ts'
 import { queueGroup } from '../messaging/lending/settings.ts'
@@ -46,8 +49,10 @@ import {
   type RedriveOptions,
 } from '../messaging/queue/settings.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
+import { processClock } from './clock.ts'
 import { bind } from './exchange.ts'
 import { RemoteGroup } from './group.ts'
+import { remoteJobs } from './jobs.ts'
 import { isPeerGone, type Link } from './link.ts'
 import { type Fields, fieldsOf, RemoteMessage } from './message.ts'
 import type { RemoteOwner } from './owner.ts'
@@ -210,6 +215,18 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     return this.#group.consume(options)
   }
 
+  work(handler: Handler<T>, options?: WorkOptions): Worker {
+    return new RunningWorker(this, processClock, handler, options)
+  }
+
+  job(id: string): JobHandle {
+    return new PublicJob(this.name, id, this.jobs)
+  }
+
+  get jobs(): JobCalls {
+    return remoteJobs(this.#parts.owner, this.name)
+  }
+
   browse(options: BrowseOptions = {}): Promise<Message<T>[]> {
     return this.#browse(options, 0)
   }
@@ -292,11 +309,11 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
 
   byReceipt(receipt: string): Settling {
     checkReceipt(receipt)
-    return new ReceiptSettling(receipt, this.#settle, () => this.#settle(receipt, 'ack'))
+    return new ReceiptSettling(receipt, this.#settle, () => this.#settle({ receipt, act: 'ack' }))
   }
 
-  readonly #settle: Settle = async (receipt, act, ms) => {
-    await this.#ask('POST /v1/queue/settle', { ...this.#ref, receipt, act, ms })
+  readonly #settle: Settle = async (settlement) => {
+    await this.#ask('POST /v1/queue/settle', { ...this.#ref, ...settlement })
   }
 
   /**

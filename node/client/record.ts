@@ -1,17 +1,18 @@
 /** A record that a consumer group has delivered over the local API. */
 import { GrapevineError } from '../base/errors.ts'
+import type { NackOptions, RejectOptions } from '../base/types.ts'
 import { checkExtension } from '../base/validate.ts'
 import type { BrokerRecord } from '../gateway/http/broker.ts'
 import { leaseLost } from '../messaging/lending/lease-lost.ts'
-import { checkNackOptions } from '../messaging/lending/settings.ts'
+import { boundedJsonOf, checkNackOptions, checkRejectOptions } from '../messaging/lending/remarks.ts'
 import { type Fields, RemoteMessage } from './message.ts'
 import { runTask } from './tasks.ts'
 
 export type Settlement =
-  | { type: 'ack' }
-  | { type: 'nack'; delayMs?: number | undefined }
-  | { type: 'reject' }
-  | { type: 'extend'; ms: number }
+  | { type: 'ack'; result?: unknown }
+  | ({ type: 'nack' } & NackOptions)
+  | ({ type: 'reject' } & RejectOptions)
+  | { type: 'extend'; ms: number; progress?: unknown }
   | { type: 'take' }
 /**
  * Creates the `LeaseLost` error for a record that can no longer be settled. `lost` is the connection error if the
@@ -24,33 +25,41 @@ interface DeliveryFields {
   attempt: number
   fencingToken: number
   group: string
+  visibilityMs: number | undefined
+  keepsResults: boolean | undefined
 }
 
 export class RemoteRecord<T> extends RemoteMessage<T> implements BrokerRecord<T> {
   readonly attempt: number
   readonly fencingToken: number
-  readonly visibilityMs = undefined
+  readonly visibilityMs: number | undefined
+  readonly keepsResults: boolean | undefined
   readonly #group: string
   readonly #send: Settle
   #settled = false
 
-  constructor(fields: Fields, { attempt, fencingToken, group }: DeliveryFields, send: Settle) {
-    super(fields, () => this.#settle({ type: 'ack' }))
+  constructor(
+    fields: Fields,
+    { attempt, fencingToken, group, visibilityMs, keepsResults }: DeliveryFields,
+    send: Settle,
+  ) {
+    super(fields, (options) => this.#settle({ type: 'ack', result: options?.result }))
     // Decode now, so that an undecodable record throws here and is nacked before it reaches the application.
     void this.value
     this.attempt = attempt
     this.fencingToken = fencingToken
+    this.visibilityMs = visibilityMs
+    this.keepsResults = keepsResults
     this.#group = group
     this.#send = send
   }
 
-  async nack(options: { delayMs?: number } = {}): Promise<void> {
-    checkNackOptions(options)
-    return this.#settle({ type: 'nack', delayMs: options.delayMs })
+  async nack(options: NackOptions = {}): Promise<void> {
+    return this.#settle({ type: 'nack', ...checkNackOptions(options) })
   }
 
-  reject(): Promise<void> {
-    return this.#settle({ type: 'reject' })
+  async reject(options: RejectOptions = {}): Promise<void> {
+    return this.#settle({ type: 'reject', reason: checkRejectOptions(options) })
   }
 
   get receipt(): string {
@@ -65,12 +74,14 @@ export class RemoteRecord<T> extends RemoteMessage<T> implements BrokerRecord<T>
     runTask('return a record', this.nack())
   }
 
-  async extend(ms: number): Promise<void> {
+  async extend(ms: number, options?: { progress?: unknown }): Promise<void> {
     checkExtension(ms)
-    return this.#send({ type: 'extend', ms }, this.#makeLeaseLost)
+    boundedJsonOf('progress', options?.progress)
+    return this.#send({ type: 'extend', ms, progress: options?.progress }, this.#makeLeaseLost)
   }
 
   async #settle(settlement: Settlement): Promise<void> {
+    if (settlement.type === 'ack') boundedJsonOf('result', settlement.result)
     await this.#send(settlement, this.#makeLeaseLost)
     this.#settled = true
   }

@@ -1,5 +1,7 @@
 /** The life cycle of a client: its pending work and its open streams, and how they drain and close. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import { handlerMsOf } from '../base/drain.ts'
 import { limits } from '../base/limits.ts'
 import { expecting } from '../base/tasks.ts'
 import type { DrainOptions } from '../base/types.ts'
@@ -38,7 +40,7 @@ export class Session {
     const over = new AbortController()
     const limit = sleep(timeoutMs, isLate, { signal: over.signal }).catch(expecting('AbortError'))
     try {
-      if ((await Promise.race([this.#drain(Math.min(timeoutMs, limits.lastRecordMs)), limit])) !== isLate) return
+      if ((await Promise.race([this.#drain(handlerMsOf(timeoutMs)), limit])) !== isLate) return
       // The time limit has passed, so stop waiting. The peer still replicates the unconfirmed records that it has
       // received.
       if (this.#state === 'open') this.#state = 'draining'

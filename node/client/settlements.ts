@@ -48,7 +48,7 @@ export class Settlements {
 
   settle({ number, isAlone }: DeliveredRef, settlement: Settlement, makeLeaseLost: MakeLeaseLost): Promise<void> {
     const pending = { ...Promise.withResolvers<void>(), makeLeaseLost }
-    if (settlement.type === 'ack' && !isAlone) {
+    if (settlement.type === 'ack' && settlement.result === undefined && !isAlone) {
       // Send a repeated acknowledgement in a separate message, so that the peer can reject it on its own.
       if (this.#acks.has(number) || this.#acks.size === limits.groupConcurrencyMax) this.flush()
       this.#acks.set(number, pending)

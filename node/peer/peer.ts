@@ -5,6 +5,7 @@
 
 import type { Readable } from 'node:stream'
 import { singleFlight, waitAtMost } from '../base/async.ts'
+import { handlerMsOf } from '../base/drain.ts'
 import { closedError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { NamespaceView } from '../base/namespace.ts'
@@ -481,10 +482,11 @@ class RunningPeer implements Peer {
     presence.announceLeaving({ isForGood: false })
     const onFailed = this.#assembly.ports.clock.tasks.reporting('hand over', operatingErrors)
     const handingOver = Promise.all([logs.replicas.handOver(timeoutMs), claims.handOver(timeoutMs)]).catch(onFailed)
+    const handlerMs = handlerMsOf(timeoutMs)
     const finishing = Promise.all([
-      requests.drain(),
-      logs.drain(),
-      topics.readers.finish(),
+      requests.drain(handlerMs),
+      logs.drain(handlerMs),
+      topics.readers.finish(handlerMs),
       subjects.drain(),
       forwarding,
     ])

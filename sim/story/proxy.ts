@@ -6,6 +6,7 @@ import { awaitedElsewhere } from '../../node/base/tasks.ts'
 import type {
   Exchange,
   Group,
+  JobHandle,
   Log,
   LogGroup,
   Producer,
@@ -13,6 +14,7 @@ import type {
   Subjects,
   Subscription,
   Table,
+  Worker,
 } from '../../node/index.ts'
 
 export type CallInside = <R>(act: () => Promise<R>) => Promise<R>
@@ -56,11 +58,32 @@ export function tableProxy<T>(ask: CallInside, inside: Table<T>): Table<T> {
   })
 }
 
+/** The worker starts inside the process, and dies with it. */
+function workerProxy(ask: CallInside, start: () => Worker): Worker {
+  const started = ask(async () => start())
+  const ended = started.then((worker) => ask(() => worker.ended))
+  const drain: Worker['drain'] = (options) => started.then((worker) => ask(() => worker.drain(options)))
+  ended.catch(awaitedElsewhere)
+  return { ended, drain, [Symbol.asyncDispose]: () => drain() }
+}
+
+function jobProxy(ask: CallInside, inside: JobHandle): JobHandle {
+  return {
+    id: inside.id,
+    status: () => ask(() => inside.status()),
+    result: (options) => ask(() => inside.result(options)),
+    children: () => ask(() => inside.children()),
+    cancel: () => ask(() => inside.cancel()),
+    retry: () => ask(() => inside.retry()),
+  }
+}
+
 export function groupProxy<T>(ask: CallInside, inside: Group<T>): Group<T> {
   return {
     topic: inside.topic,
     name: inside.name,
     consume: (options) => iterableProxy(ask, inside.consume(options)),
+    work: (handler, options) => workerProxy(ask, () => inside.work(handler, options)),
     status: () => ask(() => inside.status()),
     seek: (to) => ask(() => inside.seek(to)),
     deadLetters: (options) => ask(() => inside.deadLetters(options)),
@@ -140,6 +163,7 @@ function logGroupProxy<T>(ask: CallInside, inside: LogGroup<T>): LogGroup<T> {
     log: inside.log,
     name: inside.name,
     consume: (options) => iterableProxy(ask, inside.consume(options)),
+    work: (handler, options) => workerProxy(ask, () => inside.work(handler, options)),
     status: () => ask(() => inside.status()),
     seek: (to, options) => ask(() => inside.seek(to, options)),
     deadLetters: (options) => ask(() => inside.deadLetters(options)),
@@ -157,6 +181,8 @@ export function queueProxy<T>(ask: CallInside, inside: Queue<T>): Queue<T> {
     receive: (options) => ask(() => inside.receive(options)),
     byReceipt: (receipt) => inside.byReceipt(receipt),
     consume: (options) => iterableProxy(ask, inside.consume(options)),
+    work: (handler, options) => workerProxy(ask, () => inside.work(handler, options)),
+    job: (id) => jobProxy(ask, inside.job(id)),
     browse: (options) => ask(() => inside.browse(options)),
     purge: (options) => ask(() => inside.purge(options)),
     redrive: (options) => ask(() => inside.redrive(options)),

@@ -44,4 +44,8 @@ export const commitLimits = {
   scheduleConcurrency: 30,
   /** A due message that could not be sent, for example because its queue is full, is tried again after this time. */
   scheduleRetryMs: 1 * second,
+  /** With `missed: 'skip'`, a message that is later than this is not sent. */
+  scheduleLateMs: 60 * second,
+  /** How long a stored schedule may wait to get its name. After that, it counts as replaced. */
+  scheduleNamingMs: 3_600 * second,
 }

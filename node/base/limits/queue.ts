@@ -105,6 +105,8 @@ export const queueLimits = {
   queueIndexedMax: 50_000_000,
   /** Like `queueIndexedMax`, for the deduplication ids of five minutes (10,000 sends a second), at 130 B each. */
   queueRecentIdsMax: 3_000_000,
+  /** The ids that clients give to their sends by themselves. Beyond this number, a queue forgets the oldest. */
+  queueClientIdsMax: 1_000_000,
   /** Like `queueIndexedMax`, for the FIFO groups or sticky groups that have messages, at 200 B each. */
   queueLanesMax: 3_000_000,
   /** The messages that a consumer with unlimited concurrency holds. */
@@ -117,8 +119,34 @@ export const queueLimits = {
   queuePollMs: 20 * second,
   /** How long a message may take from the leader to the application. A later message is returned unseen (guess). */
   queueFreshMs: 2 * second,
-  /** The pages of loans in one batch, at up to 100 KB each. */
+  /** The pages of loans in one batch, and the size at which a batch takes no further page. */
   queuePagesPerWriteMax: 64,
+  queuePageBytesPerWriteMax: 4 * MiB,
+  /** A longer reason for a failed delivery is cut. A job keeps its latest reasons. */
+  jobReasonBytesMax: 500,
+  jobErrorsKept: 3,
+  /** A job's progress and its result, as JSON. Larger values are refused. */
+  jobProgressBytesMax: 200,
+  jobResultBytesMax: 256 * 1_024,
+  /** The results that one queue keeps, and the default of `keepResultsBytes`. Beyond them, the oldest results go. */
+  jobResultsMax: 1_000_000,
+  jobResultsBytes: 1_024 * MiB,
+  /** The children of one job, and the levels of one flow. More fail with `InvalidOption`. */
+  flowChildrenMax: 10_000,
+  flowDepthMax: 20,
+  /** How long a queue keeps the children's results for a retry of their failed parent. */
+  flowRetryMs: 7 * 86_400 * second,
+  /** The children's endings that a queue's leader reports to their parents at the same time. */
+  flowReportsAtOnce: 100,
+  /** How often a worker reports on a named job, and so how soon it learns of a cancellation. */
+  jobReportMs: second,
+  /** The first and the longest delay before a worker's failed message comes again, in a queue without `backoffMs`. */
+  workerBackoffMs: second,
+  workerBackoffMsMax: 300 * second,
+  /** The longest period of a rate limit, and the longest pause that a consumer can ask for. */
+  queueThrottleMsMax: 3_600 * second,
+  /** The deliveries of one period that a queue with a rate limit remembers. At this number, it stops delivering. */
+  queueRatedMax: 1_000_000,
   /** How many unused selectors keep their matches for `queueIdleMs`. */
   queueSelectorsKept: 100,
   /** The pause before a dead letter that no queue has taken is sent again. */

@@ -98,7 +98,7 @@ export const topicLimits = {
   unackedMax: 100_000,
   /**
    * While a peer drains, the time for consumers to finish their current records, and the time for the whole drain.
-   * Containers are killed 10 s after they are asked to stop.
+   * Containers are killed 10 s after they are asked to stop. A longer drain gives the extra time to the consumers.
    */
   lastRecordMs: 5 * second,
   drainMs: 8 * second,

@@ -22,7 +22,18 @@ export const sendHeaders = {
   group: 'grapevine-group',
   dedup: 'grapevine-dedup',
   dedupScope: 'grapevine-dedup-scope',
+  job: 'grapevine-job',
 } as const
+
+/**
+ * Asks the leader to drop the message if it knows the job. The leader removes this header, so a consumer that sends a
+ * received message again never loses it as a duplicate of itself.
+ */
+export const newJobHeader = 'grapevine-job-new'
+/** Marks a record of a queue's log that is no message, but says how a job or a job's child has ended. */
+export const jobEndHeader = 'grapevine-job-end'
+/** These tie a parent to its children. See `flow.ts`. */
+export const flowHeaders = { children: 'grapevine-job-children', parent: 'grapevine-job-parent' } as const
 
 /** The header `retained` holds these numbers, in this order, with spaces between them. */
 export interface Retained {
@@ -52,6 +63,8 @@ export const snsHeader = 'grapevine-sns'
 
 /** The prefix of the deduplication ids that an atomic commit gives to its messages. */
 export const commitDedupPrefix = 'grapevine-commit-'
+/** The prefix of the deduplication ids that let a client repeat a send on another peer. */
+export const clientDedupPrefix = 'grapevine-client-'
 
 /** On a message that has moved from a queue's topic into its log: its number of deliveries so far, or `finished`. */
 export const movedHeader = 'grapevine-moved'
@@ -71,6 +84,8 @@ export const routingHeaders = {
 
 export const deadLetterHeaders = {
   reason: 'grapevine-dead-reason',
+  /** The reason that a consumer gave last. */
+  error: 'grapevine-dead-error',
   group: 'grapevine-dead-group',
   topic: 'grapevine-dead-topic',
   /**
@@ -136,7 +151,7 @@ export function stampsIn(headers: Readonly<Record<string, string>>): Record<stri
 
 /** These headers say where a message has been, and the peer acts on them with its own rights. */
 const provenanceHeaders: ReadonlySet<string> = new Set([
-  ...[deadLetterHeaders, routingHeaders, scheduleHeaders, subjectHeaders, linkHeaders].flatMap((each) =>
+  ...[deadLetterHeaders, routingHeaders, scheduleHeaders, subjectHeaders, linkHeaders, flowHeaders].flatMap((each) =>
     Object.values(each),
   ),
   ...[deathsHeader, movedHeader, copyHeader, recipientHeader, senderHeader],

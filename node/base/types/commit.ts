@@ -7,8 +7,17 @@ export interface Schedule {
   /** The number of further deliveries after the first, `periodMs` apart. -1 means no end. */
   repeat?: number | undefined
   periodMs?: number | undefined
-  /** A cron expression in UTC, such as `0 * * * *`. */
+  /** A cron expression, such as `0 * * * *`. */
   cron?: string | undefined
+  /** The time zone of `cron`, such as `Europe/Berlin`. Default: UTC. */
+  timeZone?: string | undefined
+  /** What is sent for the times that an outage has missed: one message, none, or one for each. Default: `once`. */
+  missed?: 'once' | 'skip' | 'all' | undefined
+  /**
+   * The schedule replaces the one with the same name and destination, unless the two are equal. Default: the `dedupId`
+   * of a message that repeats.
+   */
+  name?: string | undefined
 }
 
 /** A message and its destination. Give exactly one of `queue`, `exchange` and `subject`. */
@@ -29,6 +38,11 @@ export interface AddressedMessage {
   priority?: number | undefined
   expiresMs?: number | undefined
   dedupId?: string | undefined
+  jobId?: string | undefined
+  /** In a commit: the jobs that must end before this one is delivered. Each names a `queue`, as this one must. */
+  children?: readonly AddressedMessage[] | undefined
+  /** With `ignore`, the job is delivered even if a child has failed or was cancelled. Default: `fail`. */
+  onChildFailure?: 'fail' | 'ignore' | undefined
 }
 
 /** The sends and acknowledgements of one `peer.commit()`. */
@@ -55,6 +69,9 @@ export interface Schedules {
   add(message: AddressedMessage, schedule: Schedule): Promise<string>
   /** Lists the schedules that have not ended, up to 10,000. */
   list(): Promise<ScheduleSummary[]>
-  /** Resolves with false if there is no such schedule. A message that is being sent at this moment still arrives. */
-  cancel(id: string): Promise<boolean>
+  /**
+   * Resolves with false if there is no such schedule. A message that is being sent at this moment still arrives.
+   * Rejects with `InvalidOption` if several destinations have a schedule with this name.
+   */
+  cancel(idOrName: string): Promise<boolean>
 }

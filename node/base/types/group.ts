@@ -1,5 +1,7 @@
 /** The public types for consumer groups. */
+
 import type { PeerId, TopicName } from './common.ts'
+import type { Handler, Worker, WorkOptions } from './job.ts'
 import type { Message } from './topic.ts'
 
 /**
@@ -59,6 +61,7 @@ export interface GroupSettings {
   maxLength?: number
   maxBytes?: number
   overflow?: 'drop-head' | 'reject-publish'
+  keepResultsMs?: number
 }
 
 /** The options of `consume()`. */
@@ -77,6 +80,25 @@ export interface ConsumeOptions {
   where?: string | undefined
   /** Aborting this signal ends the iteration. */
   signal?: AbortSignal
+}
+
+/** The options of `reject()`. */
+export interface RejectOptions {
+  /** Why the delivery has failed, cut to 500 bytes. A dead letter has it in the header `grapevine-dead-error`. */
+  reason?: string | undefined
+}
+
+/** The options of `nack()`. */
+export interface NackOptions extends RejectOptions {
+  /** The delay before the next delivery, in ms, up to 12 hours. Default: the queue's back-off, or none. */
+  delayMs?: number | undefined
+  /** The back-off for a queue that has none, and for a group. It doubles with each attempt, up to five minutes. */
+  backoffMs?: number | undefined
+  /**
+   * Stops all deliveries of the queue or group for this time, in ms, up to an hour. The record keeps its place, and the
+   * delivery does not count as an attempt. In a group on a log, this is the same as `delayMs`.
+   */
+  pauseMs?: number | undefined
 }
 
 /**
@@ -102,9 +124,9 @@ export interface GroupRecord<T> extends Omit<Message<T>, 'ack'> {
    * `maxReceives`, it becomes a dead letter instead. In an `exclusive` or `failover` group, later records wait until
    * this record has been redelivered.
    */
-  nack(options?: { delayMs?: number }): Promise<void>
+  nack(options?: NackOptions): Promise<void>
   /** Makes the record a dead letter immediately, even if it has not reached `maxReceives`. */
-  reject(): Promise<void>
+  reject(options?: RejectOptions): Promise<void>
   /** Gives the consumer `ms` milliseconds from now to acknowledge the record. The maximum is 12 hours. */
   extend(ms: number): Promise<void>
 }
@@ -169,6 +191,8 @@ export interface Group<T> {
   readonly name: string
   /** Joins the group and yields records until you end the iteration. Fails with `GroupConflict` or `GroupInUse`. */
   consume(options?: ConsumeOptions): AsyncIterable<GroupRecord<T>>
+  /** Runs `handler` for each record, until you drain the worker. See `Queue.work`. */
+  work(handler: Handler<T>, options?: WorkOptions): Worker
   /** Returns the group's settings, its members and the number of unacknowledged records. */
   status(): Promise<GroupStatus>
   /**

@@ -1,6 +1,8 @@
 /** The public types for logs. */
+
 import type { CodecName, Headers, PeerId, TopicName } from './common.ts'
 import type { ConsumeOptions, GroupEvent, GroupOptions, GroupPosition, GroupRecord } from './group.ts'
+import type { Handler, Worker, WorkOptions } from './job.ts'
 import type { Message, Outgoing, StartPosition, TopicChange, TopicSettings } from './topic.ts'
 
 /** The partitioning and replication of a log. */
@@ -244,6 +246,8 @@ export interface LogGroup<T> {
    * Joins the group and yields records until you end the iteration. Fails with `NoLog`, `NoMajority` or `GroupDeleted`.
    */
   consume(options?: ConsumeOptions): AsyncIterable<LogGroupRecord<T>>
+  /** Runs `handler` for each record, until you drain the worker. See `Queue.work`. */
+  work(handler: Handler<T>, options?: WorkOptions): Worker
   /** Returns the group's members and progress, as the partition leaders report them. Rejects with `NoMajority`. */
   status(): Promise<LogGroupStatus>
   /**

@@ -151,7 +151,10 @@ export interface BackupInfo {
 
 /** The options of `peer.drain()`. */
 export interface DrainOptions {
-  /** The time limit for draining, in ms. Default: 8,000, because a stopping container is killed after 10 seconds. */
+  /**
+   * The time limit for draining, in ms. Running handlers get all but the last three seconds, and at least five. Default:
+   * 8,000, because a stopping container is killed after 10 seconds.
+   */
   timeoutMs?: number
 }
 
@@ -168,7 +171,7 @@ export interface Peer extends AsyncDisposable {
   topic<T extends Uint8Array = Uint8Array>(name: string, options: TopicOptions<'bytes'>): Topic<T>
   topic(name: string, options?: TopicOptions<CodecName>): Topic<unknown>
   /** Returns the queue with this name. Throws `InvalidOption`, `InvalidTopic` or `GroupConflict`. */
-  queue<T = unknown>(name: string, options?: QueueOptions): Queue<T>
+  queue<T = unknown, R = unknown>(name: string, options?: QueueOptions): Queue<T, R>
   queue<T extends string = string>(name: string, options: QueueOptions<'text'>): Queue<T>
   queue<T extends Uint8Array = Uint8Array>(name: string, options: QueueOptions<'bytes'>): Queue<T>
   queue(name: string, options?: QueueOptions<CodecName>): Queue<unknown>

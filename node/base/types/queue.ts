@@ -1,7 +1,9 @@
 /** The public types for queues. */
+
 import type { CodecName, Headers, TopicName } from './common.ts'
 import type { BindOptions } from './exchange.ts'
 import type { ConsumeOptions, GroupEvent, GroupRecord, GroupSettings, GroupSummary } from './group.ts'
+import type { Handler, JobHandle, Worker, WorkOptions } from './job.ts'
 import type { Push, PushOptions, PushStatus } from './push.ts'
 import type { Message, Receipt } from './topic.ts'
 
@@ -96,6 +98,20 @@ export interface QueueRules {
   backoffMaxMs?: number | undefined
   /** If true, the queue accepts messages but delivers none. Consumers stay, and can settle the messages they have. */
   paused?: boolean | undefined
+  /** How long the queue keeps the result or failure of a message that has a `jobId`, in ms. By default, it keeps none. */
+  keepResultsMs?: number | undefined
+  /** The oldest results go early when they keep more than this many bytes of the queue on disk. Default: 1 GiB. */
+  keepResultsBytes?: number | undefined
+  /** The maximum number of messages in flight, over all consumers of the cluster. Default: no limit. */
+  maxInFlight?: number | undefined
+  /** Like `maxInFlight`, for the messages of each `tenant`. */
+  maxInFlightPerTenant?: number | undefined
+  /** The maximum number of deliveries within any `ratePeriodMs`, over all consumers. Default: no limit. */
+  maxRate?: number | undefined
+  /** Like `maxRate`, for the messages of each `tenant`. */
+  maxRatePerTenant?: number | undefined
+  /** The period of `maxRate` and `maxRatePerTenant`, in ms, from 100 to an hour. Default: 1,000. */
+  ratePeriodMs?: number | undefined
 }
 
 /** A change to the settings of a queue. Settings that you omit stay unchanged, and `null` restores the default. */
@@ -103,6 +119,11 @@ export type QueueRulesChange = { [Rule in keyof QueueRules]?: QueueRules[Rule] |
 
 /** The options of `queue.send()`. */
 export interface SendOptions {
+  /**
+   * Names the job, with 1 to 1,024 characters. See `Queue.job`. Another send with this id changes nothing while the job
+   * is in the queue, or while its result or failure is kept.
+   */
+  jobId?: string | undefined
   /**
    * Delays the delivery by this time, in ms, up to one year. Default: 0. If the sender's clock is ahead of the
    * receiver's clock, the delay can be up to a minute longer.
@@ -179,13 +200,17 @@ export interface ReceiveOptions {
  * The methods that respond to a received message. Each method rejects with `LeaseLost` once the message has been
  * delivered again.
  */
-export interface Settling extends Pick<GroupRecord<unknown>, 'ack' | 'nack' | 'reject' | 'extend'> {
+export interface Settling extends Pick<GroupRecord<unknown>, 'nack' | 'reject'> {
+  /** See `GroupRecord.ack`. A queue with `keepResultsMs` keeps the `result` of a job, as up to 256 KiB of JSON. */
+  ack(options?: { result?: unknown }): Promise<void>
+  /** See `GroupRecord.extend`. `progress` is shown in the status of a job, and can have 200 bytes as JSON. */
+  extend(ms: number, options?: { progress?: unknown }): Promise<void>
   /** Returns the message for redelivery, exactly like `nack()` without a delay. The delivery counts as an attempt. */
   release(): Promise<void>
 }
 
 /** A message that a queue has delivered. It is redelivered unless you acknowledge it within the visibility timeout. */
-export interface QueueRecord<T> extends GroupRecord<T>, Settling {
+export interface QueueRecord<T> extends Omit<GroupRecord<T>, 'ack' | 'extend'>, Settling {
   /** Identifies this delivery. Pass it to `Queue.byReceipt` to acknowledge the message from any peer. */
   readonly receipt: string
   /** When the message was first delivered, in ms since 1970. */
@@ -216,8 +241,11 @@ export interface QueueSummary extends Pick<QueueStats, 'name' | 'settings' | 'in
   dead: number | undefined
 }
 
-/** A queue delivers each message to one consumer, and keeps the message until a consumer acknowledges it. */
-export interface Queue<T> {
+/**
+ * A queue delivers each message to one consumer, and keeps the message until a consumer acknowledges it.
+ * `T` is the type of its values, and `R` that of its jobs' results.
+ */
+export interface Queue<T, R = unknown> {
   readonly name: TopicName
   /**
    * Sends a message. Resolves when a majority of the queue's replicas has stored it. Rejects with `InvalidOption`,
@@ -237,6 +265,14 @@ export interface Queue<T> {
   byReceipt(receipt: string): Settling
   /** Yields messages continuously, until you end the iteration. See `Group.consume`. */
   consume(options?: ConsumeOptions): AsyncIterable<QueueRecord<T>>
+  /**
+   * Runs `handler` for each message, until you drain the worker or the peer. The worker renews the visibility timeout
+   * while a handler runs. A thrown error makes the message come again after a back-off, and `FinalError` makes it a dead
+   * letter at once. Throws `InvalidOption`.
+   */
+  work(handler: Handler<T, R>, options?: WorkOptions): Worker
+  /** Gives access to the job that was sent with this `jobId`. Throws `InvalidOption`. */
+  job(id: string): JobHandle<R>
   /** Returns up to `max` messages (default 100), oldest first. The messages stay available to consumers. */
   browse(options?: BrowseOptions): Promise<Message<T>[]>
   /**

@@ -63,6 +63,7 @@ export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
   readonly visibilityMs: number | undefined
   /** Whether the record is of an `exclusive` or `failover` group on a topic. */
   readonly isOrdered?: boolean
+  readonly keepsResults?: boolean | undefined
   /**
    * Like `ack`, for callers that do not wait for the result. A busy peer may delay the acknowledgement in order to
    * replicate many acknowledgements at once. This method exists only if the peer runs in this process.
@@ -104,6 +105,7 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
   consume(options?: ConsumeOptions): AsyncIterable<BrokerRecord<T>>
   /** `isWanted` has an effect only if the peer runs in this process. */
   purge: PublicQueue<T>['purge']
+  readonly jobs: PublicQueue<T>['jobs']
   browsePart(part: QueuePart): Promise<Message<T>[]>
   /**
    * Resolves with false if the queue is full and is configured to reject new messages. `send` already includes this

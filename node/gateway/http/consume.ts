@@ -202,7 +202,7 @@ class ConsumerSession {
   }
 
   #send(records: BrokerRecord[]): Promise<void> {
-    const [{ attempt, fencingToken, visibilityMs, isOrdered }] = records as [BrokerRecord]
+    const [{ attempt, fencingToken, visibilityMs, isOrdered, keepsResults }] = records as [BrokerRecord]
     if (isOrdered) this.#isInOrder = true
     const now = Date.now()
     this.#setVisibility(visibilityMs ?? this.#visibilityMs)
@@ -211,7 +211,14 @@ class ConsumerSession {
     for (const record of records)
       this.#held.set(this.#sent++, { record, taken: false, until: now + this.#visibilityMs })
     const isSuspect = this.#takesBatches && this.#isSuspect(records[0] as BrokerRecord)
-    const more = { attempt, fencingToken, fencingTokens: fencingTokensOf(records), ...(isSuspect && { isSuspect }) }
+    const more = {
+      attempt,
+      fencingToken,
+      fencingTokens: fencingTokensOf(records),
+      visibilityMs,
+      ...(isSuspect && { isSuspect }),
+      ...(keepsResults && { keepsResults }),
+    }
     return this.#channel.sendFrame(packDelivery(records, first, this.#topic, more))
   }
 
@@ -313,17 +320,18 @@ class ConsumerSession {
   async #apply(held: HeldRecord, message: SettleMessage): Promise<void> {
     held.taken = true
     if (message.type === 'take') this.#onTaken([message.number])
-    else if (message.type === 'ack') await held.record.ack()
-    else if (message.type === 'reject') await held.record.reject()
-    else if (message.type === 'extend') await this.#extend(held, message.ms)
+    else if (message.type === 'ack') await held.record.ack({ result: message.result })
+    else if (message.type === 'reject') await held.record.reject({ reason: message.reason })
+    else if (message.type === 'extend') await this.#extend(held, message.ms, message.progress)
     else {
-      if (this.#isInOrder) this.#returnWaiting(returnUnused)
-      await held.record.nack({ delayMs: message.delayMs })
+      const { delayMs, backoffMs, pauseMs, reason } = message
+      if (this.#isInOrder || pauseMs) this.#returnWaiting(returnUnused)
+      await held.record.nack({ delayMs, backoffMs, pauseMs, reason })
     }
   }
 
-  async #extend(held: HeldRecord, ms: number): Promise<void> {
-    await held.record.extend(ms)
+  async #extend(held: HeldRecord, ms: number, progress?: unknown): Promise<void> {
+    await held.record.extend(ms, { progress })
     held.until = Date.now() + ms
   }
 

@@ -41,6 +41,8 @@ export const consumerDeliveryHead = deliveryHead.extend({
   fencingToken: whole,
   fencingTokens: z.array(whole).optional(),
   isSuspect: z.boolean().optional(),
+  visibilityMs: z.number().optional(),
+  keepsResults: z.boolean().optional(),
 })
 
 /**

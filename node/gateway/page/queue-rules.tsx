@@ -11,7 +11,12 @@ import { bytes, exactDuration, many } from './text.ts'
 type Described = Record<string, ComponentChildren>
 
 export function QueueRules({ queue: { settings }, rules }: { queue: QueueSummary; rules: Rules }) {
-  const all = { ...deliveryOf(settings, rules), ...limitsOf(settings, rules), ...orderOf(settings, rules) }
+  const all = {
+    ...deliveryOf(settings, rules),
+    ...limitsOf(settings, rules),
+    ...jobsOf(rules),
+    ...orderOf(settings, rules),
+  }
   return (
     <section>
       <h2>Rules</h2>
@@ -82,6 +87,20 @@ function deliveryOf(settings: GroupSettings, rules: Rules): Described {
     'Peer failure':
       keepInFlight && 'A message stays in flight for the whole visibility timeout, even if its peer dies.',
     Paused: paused && 'The queue accepts messages, but delivers none.',
+  }
+}
+
+function jobsOf(rules: Rules): Described {
+  const { maxInFlight, maxInFlightPerTenant, maxRate, maxRatePerTenant, ratePeriodMs = 1_000, keepResultsMs } = rules
+  const rate = (count: number) =>
+    `At most ${many(count, 'delivery', 'deliveries')} within ${exactDuration(ratePeriodMs)}`
+  const size = rules.keepResultsBytes === undefined ? '' : `, within ${bytes(rules.keepResultsBytes)}`
+  return {
+    'In flight': maxInFlight !== undefined && `At most ${many(maxInFlight, 'message')}`,
+    'In flight for a tenant': maxInFlightPerTenant !== undefined && `At most ${many(maxInFlightPerTenant, 'message')}`,
+    Rate: maxRate !== undefined && rate(maxRate),
+    'Rate for a tenant': maxRatePerTenant !== undefined && rate(maxRatePerTenant),
+    Results: keepResultsMs !== undefined && `Kept for ${exactDuration(keepResultsMs)}${size}`,
   }
 }
 

@@ -10,6 +10,7 @@
 import { waitAtMost } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { flowHeaders } from '../../base/message/headers.ts'
 import type { Random, Timer } from '../../base/ports.ts'
 import { operatingErrors } from '../../base/tasks.ts'
 import { checkTexts } from '../../base/validate.ts'
@@ -135,6 +136,7 @@ export class Commits {
       return this.#effects.step(this.#nextId(), 'ack', reserved).then((isAcked) => isAcked && ackAll())
     }
     if (receipts.length > 0 || writes.some(({ topic }) => topic !== write.topic)) return undefined
+    if (writes.some(({ headers }) => headers[flowHeaders.children] !== undefined)) return undefined
     return this.#effects.topic(write.topic).publishTogether(writes)?.then(ackAll)
   }
 

@@ -1,4 +1,5 @@
 import { limits } from '../../base/limits.ts'
+import { asChild, asParent } from '../../base/message/flow.ts'
 import { sendHeaders } from '../../base/message/headers.ts'
 import { awaitedElsewhere, expecting } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
@@ -15,7 +16,7 @@ export interface EffectsOptions {
   topics: Topics
   registry: Pick<TopicRegistry, 'queueDeletedAt'>
   /** Returns the object that settles the queue's receipts, or undefined if the queue no longer exists. */
-  openQueue(name: TopicName): Promise<Pick<LogQueue, 'finish' | 'commit'> | undefined>
+  openQueue(name: TopicName): Promise<Pick<LogQueue, 'finish' | 'commit' | 'tellFamily'> | undefined>
   /** Acknowledges a message that was delivered before its queue had a log. */
   finishStored(queue: TopicName, receipt: string): Promise<void>
   isOnLog(name: TopicName): boolean
@@ -32,8 +33,27 @@ export class Effects {
     return this.#options.topics.own<Uint8Array>(name, codecOf('bytes'))
   }
 
-  /** Resolves when all writes are confirmed. */
+  /**
+   * Resolves when all writes are confirmed. Children follow their parent, so that no child reports to a queue that has
+   * yet to get the parent. If the queue has dropped the parent as a duplicate, its children are left out.
+   */
   async write(writes: readonly Write[]): Promise<void> {
+    const families = Map.groupBy(writes, ({ headers }) => asChild(headers)?.family)
+    const childrenOf = async ({ topic, headers }: Write): Promise<Write[]> => {
+      const family = asParent(headers)?.family
+      const children = family === undefined ? undefined : families.get(family)
+      if (family === undefined || children === undefined) return []
+      families.delete(family)
+      const queue = await this.#options.openQueue(topic)
+      return (await queue?.tellFamily({ family })) ? children : []
+    }
+    for (let level = families.get(undefined) ?? []; level.length > 0; ) {
+      await this.#writeAtOnce(level)
+      level = families.size === 1 ? [] : (await Promise.all(level.map(childrenOf))).flat()
+    }
+  }
+
+  async #writeAtOnce(writes: readonly Write[]): Promise<void> {
     const running: Promise<unknown>[] = []
     let bytes = 0
     for (const [topic, some] of Map.groupBy(writes, (write) => write.topic)) {

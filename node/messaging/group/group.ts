@@ -3,7 +3,9 @@
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { Headers, TopicName } from '../../base/types/common.ts'
 import type { ConsumeOptions, Group, GroupEvent, GroupPosition, GroupStatus } from '../../base/types/group.ts'
+import type { Handler, Worker, WorkOptions } from '../../base/types/job.ts'
 import type { Message } from '../../base/types/topic.ts'
+import { RunningWorker } from '../job/worker.ts'
 import { groupCountCall } from '../lending/calls.ts'
 import type { LogConsumer } from '../lending/client/consumer.ts'
 import { QueueEvents } from '../lending/client/events.ts'
@@ -48,6 +50,10 @@ export class PublicGroup<T> implements Group<T> {
     const { queues, clock } = this.#groups.options
     const parts = { codec: this.#parts.codec, seat: { id: queues.logs.nextSeat() }, clock, open: () => this.open() }
     return queues.logs.consume<T>(queueNameOf(this.topic, this.name), parts, options)
+  }
+
+  work(handler: Handler<T>, options?: WorkOptions): Worker {
+    return new RunningWorker(this, this.#groups.options.queues.logs.steady, handler, options)
   }
 
   async status(): Promise<GroupStatus> {

@@ -1,6 +1,8 @@
 /** The calls from any peer to the leader of a queue's log. A call can arrive twice, and at two leaders. */
+
 import type { FeedId } from '../../base/types/common.ts'
 import type { GroupEvent, GroupMember, GroupSummary } from '../../base/types/group.ts'
+import type { ChildJob, JobStatus } from '../../base/types/job.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { LeaderCall } from '../log/contract.ts'
 import type { Start } from './feeder/start.ts'
@@ -100,10 +102,10 @@ export interface Taken extends Messages {
 }
 
 /**
- * `unused` returns a message without counting the attempt. `finish` acknowledges a message whoever has it, for a commit
- * that has already happened.
+ * `unused` returns a message without counting the attempt, and `pause` also stops all deliveries. `finish` acknowledges a
+ * message whoever has it, for a commit that has already happened.
  */
-export type Verb = 'ack' | 'nack' | 'extend' | 'unused' | 'rejected' | 'undecodable' | 'finish'
+export type Verb = 'ack' | 'nack' | 'extend' | 'unused' | 'pause' | 'rejected' | 'undecodable' | 'finish'
 /** Applies to `count` consecutive messages. */
 export interface Act {
   readonly verb: Verb
@@ -113,13 +115,16 @@ export interface Act {
   readonly ms: number
   /** Whether the act also applies to a message that its consumer has already given back. */
   readonly evenIfReturned: boolean
+  /** The result of an `ack` or the progress of an `extend`, both as JSON, or the reason of a failure. */
+  readonly text?: string | undefined
 }
 
-export const encodeAct = (act: Act) => [act.verb, act.offset, act.count, act.token, act.ms, act.evenIfReturned] as const
+export const encodeAct = (act: Act) =>
+  [act.verb, act.offset, act.count, act.token, act.ms, act.evenIfReturned, act.text ?? ''] as const
 type WireAct = ReturnType<typeof encodeAct>
 
-export function decodeAct([verb, offset, count, token, ms, evenIfReturned]: WireAct): Act {
-  return { verb, offset, count, token, ms, evenIfReturned }
+export function decodeAct([verb, offset, count, token, ms, evenIfReturned, text]: WireAct): Act {
+  return { verb, offset, count, token, ms, evenIfReturned, text: text || undefined }
 }
 export type Lost = 'settled' | 'expired'
 
@@ -189,6 +194,31 @@ export interface EventCursor {
   readonly count: number
 }
 
+export interface JobAnswer {
+  readonly status?: JobStatus | undefined
+  readonly keepsResults: boolean
+}
+
+/** `children` is missing if the queue has no such parent. */
+export interface ChildrenPage {
+  readonly children?: readonly ChildJob[]
+  readonly next?: number | undefined
+}
+
+/** Without a `child`, this only asks whether the parent is in the queue. `ending` is as in `leader/endings.ts`. */
+export interface FamilyRequest {
+  readonly family: string
+  readonly child?: { readonly index: number; readonly ending: string }
+}
+
+export const familyCall: LeaderCall<FamilyRequest, { hasParent: boolean }> = { name: 'queue-family' }
+/** `id` is the id of a job, or the token of its family. */
+export const childrenCall: LeaderCall<{ id: string; from: number }, ChildrenPage> = { name: 'queue-children' }
+/** Answers when the job has ended, or after `waitMs`. */
+export const jobCall: LeaderCall<{ id: string; waitMs: number }, JobAnswer> = { name: 'queue-job' }
+export const cancelCall: LeaderCall<{ id: string; isRepeat: boolean }, { isCancelled: boolean }> = {
+  name: 'queue-cancel',
+}
 export const takeCall: LeaderCall<TakeRequest, Taken> = { name: 'queue-take' }
 export const settleCall: LeaderCall<SettleRequest, Settled & { inFlight: number }> = { name: 'queue-settle' }
 export const countCall: LeaderCall<object, Counted> = { name: 'queue-count' }

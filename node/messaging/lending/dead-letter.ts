@@ -34,6 +34,8 @@ export interface DeadLetterCause {
   group: string
   reason: DeadReason
   attempts: number
+  /** The reason that a consumer gave last. */
+  error: string | undefined
 }
 
 /** Whether a record that fails for this reason is kept as a dead letter. Otherwise the record is discarded. */
@@ -51,6 +53,7 @@ export async function moveToDeadLetters(
   const value = records.value(at)
   const about = {
     [deadLetterHeaders.reason]: cause.reason,
+    ...(cause.error !== undefined && { [deadLetterHeaders.error]: cause.error }),
     [deadLetterHeaders.group]: cause.group,
     [cause.isLog ? deadLetterHeaders.log : deadLetterHeaders.topic]: cause.topic,
     [deadLetterHeaders.feed]: delivery.feed,
@@ -64,7 +67,8 @@ export async function moveToDeadLetters(
     earlierPrefix + name,
     value,
   ])
-  const had: Headers = { ...records.headers(at), ...Object.fromEntries(earlier) }
+  const { [deadLetterHeaders.error]: _earlier, ...own } = records.headers(at)
+  const had: Headers = { ...own, ...Object.fromEntries(earlier) }
   // A log keeps every header as the client has sent it, so its headers prove nothing.
   const headers = { ...(cause.isLog ? withoutProvenance(had) : had), ...about }
   // A record from a Kafka client can have a key that is too large for a dead letter.

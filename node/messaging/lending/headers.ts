@@ -4,11 +4,14 @@
  */
 
 import { limits } from '../../base/limits.ts'
+import { flowHeadersToRetry } from '../../base/message/flow.ts'
 import {
   deadLetterHeaders,
   deathsHeader,
   earlierPrefix,
+  flowHeaders,
   linkHeaders,
+  newJobHeader,
   ownPrefix,
   type Retained,
   retainedText,
@@ -36,6 +39,7 @@ export interface SendAttributes {
   /** The sticky group. */
   readonly group?: string
   readonly dedupId?: string
+  readonly jobId?: string
   /** In a FIFO queue: whether messages with the same `dedupId` are duplicates even if their keys differ. */
   readonly isForAllKeys?: boolean
 }
@@ -51,6 +55,7 @@ export interface RequestedAttributes {
   expiresDead?: boolean | number | undefined
   retained?: Retained | undefined
   dedupId?: string | undefined
+  jobId?: string | undefined
   dedupScope?: 'group' | 'queue' | undefined
 }
 
@@ -72,6 +77,7 @@ export function headersOf(requested: RequestedAttributes, now: number): Headers 
     ...(requested.stickyGroup !== undefined && { [sendHeaders.group]: requested.stickyGroup }),
     ...(dedupId !== undefined && { [dedup]: dedupId }),
     ...(dedupId !== undefined && scope === 'queue' && { [dedupScope]: scope }),
+    ...(requested.jobId !== undefined && { [sendHeaders.job]: requested.jobId, [newJobHeader]: '' }),
   }
 }
 
@@ -113,6 +119,7 @@ function readAttributes(headers: Headers): SendAttributes {
     ...asked,
     ...(from !== undefined && { notBefore: from }),
     ...(headers[dedup] !== undefined && { dedupId: headers[dedup] }),
+    ...(headers[sendHeaders.job] && { jobId: headers[sendHeaders.job] }),
     ...(headers[sendHeaders.group] && { group: headers[sendHeaders.group] }),
     ...(headers[dedupScope] === 'queue' && { isForAllKeys: true }),
   }
@@ -125,6 +132,7 @@ function readAttributes(headers: Headers): SendAttributes {
 const perSendHeaders: string[] = [notBefore, expires, expiresDead, sendHeaders.retained, dedup, dedupScope]
 const headersNotResent = new Set<string>([
   ...Object.values(deadLetterHeaders),
+  ...Object.values(flowHeaders),
   deathsHeader,
   linkHeaders.via,
   level,
@@ -146,6 +154,7 @@ export function headersBeforeDeath(headers: Headers): Headers {
   const had = Object.entries(headers).filter(([name]) => name.startsWith(earlierPrefix))
   return {
     ...headersToResend(headers),
+    ...flowHeadersToRetry(headers),
     ...Object.fromEntries(had.map(([name, value]) => [name.slice(earlierPrefix.length), value])),
   }
 }

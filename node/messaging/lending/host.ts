@@ -5,6 +5,7 @@ import type { DeadReason, GroupSettings } from '../../base/types/group.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { ReplicaPlacement } from '../topic/placement.ts'
+import type { FamilyRequest } from './calls.ts'
 import type { GroupEntry, QueueLog } from './catalog.ts'
 import type { Start } from './feeder/start.ts'
 import type { Rules } from './rules.ts'
@@ -23,6 +24,8 @@ export interface QueueHost {
   create(name: TopicName): Promise<unknown>
   /** Resolves when the destination has confirmed the dead letter. */
   sendDeadLetter(from: QueueLog, letter: RecordInput, reason: DeadReason): Promise<void>
+  /** Resolves when the parent's queue has stored the child's ending, or has no use for it. */
+  tellFamily(queue: TopicName, request: FamilyRequest): Promise<unknown>
   /** Called when this peer has learned of a log. */
   onLog(log: QueueLog): void
   /** Called again and again while this peer has a replica of the log. */

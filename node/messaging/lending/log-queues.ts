@@ -113,6 +113,10 @@ export class LogQueues {
     if (log?.entry.creator === this.#logs.me) await this.#logs.replicas.open(log.topic, log.entry)
   }
 
+  get steady(): LeaderContext['steady'] {
+    return this.#logs.steady
+  }
+
   /** Returns an id for a new consumer. */
   nextSeat(): number {
     return ++this.#seats
@@ -272,11 +276,11 @@ export class LogQueues {
     this.open(name)?.announceReader(false).catch(onFailed)
   }
 
-  async drain(): Promise<void> {
+  async drain(handlerMs: number): Promise<void> {
     this.isDraining = true
     const names = new Set([...this.#open.keys(), ...this.#consumers.keys()])
     const draining = Promise.all(Array.from(names, (name) => this.drainOne(name)))
-    if (names.size > 0) await waitAtMost(this.#logs.steady, limits.lastRecordMs, draining)
+    if (names.size > 0) await waitAtMost(this.#logs.steady, handlerMs, draining)
     await Promise.all(this.turns.values())
   }
 

@@ -88,6 +88,14 @@ export const storedRules = z.object({
   /** See `QueueRules.backoffMs`. */
   backoffMs: count,
   backoffMaxMs: count,
+  /** These are described in `QueueRules`. */
+  keepResultsMs: z.int().positive().optional(),
+  keepResultsBytes: z.int().positive().optional(),
+  maxInFlight: z.int().positive().optional(),
+  maxInFlightPerTenant: z.int().positive().optional(),
+  maxRate: z.int().positive().optional(),
+  maxRatePerTenant: z.int().positive().optional(),
+  ratePeriodMs: z.int().positive().optional(),
 })
 export interface Rules extends Readonly<z.infer<typeof storedRules>> {}
 export type DeadLetterRoute = Exclude<Rules['deadLetter'], 'drop' | undefined>
@@ -198,6 +206,7 @@ export function settingsOf(
     strictPriority,
     maxLength,
     maxBytes,
+    keepResultsMs: rules.keepResultsMs,
   })
   // If the usual name would be too long, the dead letters go to the forwarding queue.
   const usual = `${group?.topic ?? queue}.dead`

@@ -39,6 +39,10 @@ export function serveCalls(
     ...(await leader.settle(request)),
     inFlight: leader.state.index.counts.lent,
   }))
+  serve(calls.jobCall, ({ jobs }, { id, waitMs }) => jobs.status(id, waitMs))
+  serve(calls.cancelCall, async ({ jobs }, { id, isRepeat }) => ({ isCancelled: await jobs.cancel(id, isRepeat) }))
+  serve(calls.familyCall, async (leader, request) => (leader.isServing ? leader.families.hear(request) : undefined))
+  serve(calls.childrenCall, ({ families }, { id, from }) => families.children(id, from))
   serve(calls.eventsCall, ({ events }, { cursor }) => events.after(cursor))
   serve(calls.purgeCall, async (leader, request) =>
     leader.isServing ? { removed: await leader.purge(request) } : undefined,

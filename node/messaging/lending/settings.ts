@@ -1,11 +1,9 @@
 /** The settings and checks that queues and groups share. */
 
-import { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
-import { limits } from '../../base/limits.ts'
 import type { TopicName } from '../../base/types/common.ts'
 import type { GroupSettings } from '../../base/types/group.ts'
-import { checkObject, checkOptions, invalidOption } from '../../base/validate.ts'
+import { invalidOption } from '../../base/validate.ts'
 import { hasWildcard, parseTopic } from '../../base/wire/topic.ts'
 
 /** Stands for the group in the places that name a queue's messages, such as dead letters and errors. */
@@ -30,20 +28,6 @@ export function checkDeadLetter(topic: TopicName, asked: string | undefined): To
     'deadLetter',
     'is the source itself, so dead letters would be redelivered for ever: choose another queue',
   )
-}
-
-const nackShape = z.strictObject({
-  delayMs: z
-    .number()
-    .min(0)
-    .max(limits.groupExtendMsMax)
-    .default(0)
-    .describe(`takes milliseconds from 0 to ${limits.groupExtendMsMax} (12 hours)`),
-})
-
-export function checkNackOptions(options: { delayMs?: number | undefined }): { delayMs: number } {
-  checkObject('options', options)
-  return checkOptions(nackShape, options)
 }
 
 export function tooLong(queue: TopicName): GrapevineError<'QueueTooLong'> {

@@ -90,10 +90,10 @@ export class Logs extends ReplicatedLogs {
   }
 
   /** Makes all local group members hand over their partitions and leave their groups. */
-  async drain(): Promise<void> {
+  async drain(handlerMs: number): Promise<void> {
     const forwarding = this.bindings.close()
     const leaving = [...this.groups.members].map((member) => member.leave())
-    await Promise.all([forwarding, ...leaving, this.queues.drain()])
+    await Promise.all([forwarding, ...leaving, this.queues.drain(handlerMs)])
   }
 
   override async close(): Promise<void> {

@@ -4,6 +4,7 @@ import { GrapevineError } from '../../base/errors.ts'
 import { endable } from '../../base/inbox.ts'
 import { limits } from '../../base/limits.ts'
 import { deadLetterHeaders } from '../../base/message/headers.ts'
+import type { Handler, Worker, WorkOptions } from '../../base/types/job.ts'
 import type {
   ConsumeOptions,
   FeedId,
@@ -20,6 +21,7 @@ import type {
 import { invalidOption } from '../../base/validate.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
+import { RunningWorker } from '../job/worker.ts'
 import { moveToDeadLetters } from '../lending/dead-letter.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
 import type { Replica } from '../log/contract.ts'
@@ -100,6 +102,10 @@ export class PublicLogGroup<T> implements LogGroup<T> {
     }
     if (!consumer.isOver) join().catch((error) => consumer.fail(error))
     return consumer
+  }
+
+  work(handler: Handler<T>, options?: WorkOptions): Worker {
+    return new RunningWorker(this, this.#parts.logs.steady, handler, options)
   }
 
   /** Like `consume`, for the forwarder. See `HoldingOptions.isForwarded`. */
@@ -341,9 +347,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   #deadLetterSender({ id }: LogEntry): LogMemberOptions['sendToDeadLetters'] {
-    return (partition, { batch, at, offset }, reason, attempts) => {
+    return (partition, { batch, at, offset, error }, reason, attempts) => {
       const delivery = { feed: logTopicOf(id, partition) as string as FeedId, index: offset }
-      const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts }
+      const cause = { topic: this.log, isLog: true, group: this.name, reason, attempts, error }
       const send = (letter: RecordInput) =>
         this.#parts.logs.groups.dead.sendDeadLetter(this.#settings.deadLetter, letter)
       return moveToDeadLetters({ delivery, batch, at }, { send, ...cause })

@@ -169,14 +169,16 @@ export class Holding implements DeliverySource {
     return this.#committed(delivery)
   }
 
-  async nack(delivery: LogDelivery, delayMs: number): Promise<void> {
+  async nack(delivery: LogDelivery, delayMs: number, reason?: string): Promise<void> {
     this.#assertOpen(delivery)
+    delivery.record.error = reason
     this.#endDelivery(delivery, 'settled')
     await this.#onFailedDelivery(delivery, delayMs)
   }
 
-  async reject(delivery: LogDelivery): Promise<void> {
+  async reject(delivery: LogDelivery, reason?: string): Promise<void> {
     this.#assertOpen(delivery)
+    delivery.record.error = reason
     this.#endDelivery(delivery, 'settled')
     await this.#sendToDeadLetters(delivery, 'rejected')
   }

@@ -1,6 +1,16 @@
 /** Defines the object that an application receives for each record when it consumes a log through a group. */
 
-import type { FeedId, Headers, LogGroupRecord, PeerId, PlainMessage, QueueRecord, TopicName } from '../../base/types.ts'
+import type {
+  FeedId,
+  Headers,
+  LogGroupRecord,
+  NackOptions,
+  PeerId,
+  PlainMessage,
+  QueueRecord,
+  RejectOptions,
+  TopicName,
+} from '../../base/types.ts'
 import type { BlockRecord } from '../../base/wire/block-record.ts'
 import { receiptOf, Settlement } from '../lending/client/delivered-record.ts'
 import { decodeValue } from '../log/state/log-part.ts'
@@ -101,12 +111,12 @@ export class DeliveredLogRecord<T> implements LogGroupRecord<T>, QueueRecord<T> 
     return this.#settlement.ack()
   }
 
-  nack(options?: { delayMs?: number }): Promise<void> {
+  nack(options?: NackOptions): Promise<void> {
     return this.#settlement.nack(options)
   }
 
-  reject(): Promise<void> {
-    return this.#settlement.reject()
+  reject(options?: RejectOptions): Promise<void> {
+    return this.#settlement.reject(options)
   }
 
   extend(ms: number): Promise<void> {

@@ -94,13 +94,15 @@ export class Share implements DeliverySource {
     return this.#confirmed(delivery, this.#settle(delivery).ack(rangeOf(delivery.record)))
   }
 
-  async nack(delivery: LogDelivery, delayMs: number): Promise<void> {
+  async nack(delivery: LogDelivery, delayMs: number, reason?: string): Promise<void> {
     this.#settle(delivery)
+    delivery.record.error = reason
     await this.#confirmed(delivery, this.#onFailed(delivery, delayMs))
   }
 
-  async reject(delivery: LogDelivery): Promise<void> {
+  async reject(delivery: LogDelivery, reason?: string): Promise<void> {
     this.#settle(delivery)
+    delivery.record.error = reason
     await this.#confirmed(delivery, this.#sendToDeadLetters(delivery, 'rejected'))
   }
 

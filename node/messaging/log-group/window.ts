@@ -19,6 +19,8 @@ export interface AppendHead {
 }
 
 export interface OpenRecord {
+  /** The reason that a consumer gave for the latest failure. */
+  error?: string | undefined
   readonly offset: number
   /** The record's position in the list of redriven dead letters. Undefined for a record that was not redriven. */
   readonly redriven?: number

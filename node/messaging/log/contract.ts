@@ -77,6 +77,8 @@ export interface Replica {
   /** Whether this replica leads and has committed its first batch, and therefore knows all earlier commits. */
   readonly isOpeningCommitted: boolean
   /** Throws `RecordTooLarge`. The leadership tends to move to the `source` that sends the most. */
+  /** Returns the size on disk of the records from `offset` on. */
+  bytesFrom(offset: number): number
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean
   setRegister(request: RegisterRequest, onCommitted: (register: Register | undefined) => void): boolean
   /** Changes several registers atomically and unconditionally. The caller limits their number and size. */
@@ -101,6 +103,8 @@ export interface Append {
   readonly hasBlocks?: boolean | undefined
   readonly items: readonly (AppendItem & { readonly record: Omit<RecordInput, 'time'> })[]
   readonly screen?: Screen
+  /** Set for the leader's own records. Like registers, no lack of room holds them back. */
+  readonly isExempt?: boolean
   /**
    * Called with the number of leading items that the leader has taken, unless that is 0. Returns registers, which
    * commit together with those items. The items must be new, and must fit into one batch.

@@ -7,9 +7,12 @@ import assert from 'node:assert'
 import { raceSignal, waitAtMost } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { sendHeaders } from '../../base/message/headers.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import type { Selector } from '../../base/message/selector/selector.ts'
 import { checkWhere } from '../../base/message/where.ts'
+import { expecting } from '../../base/tasks.ts'
+import type { Handler, JobHandle, Worker, WorkOptions } from '../../base/types/job.ts'
 import type {
   BindOptions,
   BrowseOptions,
@@ -33,6 +36,8 @@ import type {
 } from '../../base/types.ts'
 import { checkNames, checkObject, confirmOptionsOf, invalidOption } from '../../base/validate.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
+import { type JobCalls, PublicJob } from '../job/handle.ts'
+import { RunningWorker } from '../job/worker.ts'
 import { checkConsumeOptions, type LogConsumer } from '../lending/client/consumer.ts'
 import { type DeliveredRecord, parseReceipt } from '../lending/client/delivered-record.ts'
 import type { Seat } from '../lending/client/delivery.ts'
@@ -269,10 +274,10 @@ export class PublicQueue<T> implements Queue<T> {
       return this.#settlingOf(receipt) ?? Promise.reject(this.#notIssued(receipt))
     }
     return {
-      ack: async () => (await found()).ack(),
+      ack: async (options) => (await found()).ack(options),
       nack: async (options) => (await found()).nack(options),
-      reject: async () => (await found()).reject(),
-      extend: async (ms) => (await found()).extend(ms),
+      reject: async (options) => (await found()).reject(options),
+      extend: async (ms, options) => (await found()).extend(ms, options),
       release: async () => (await found()).release(),
     }
   }
@@ -317,6 +322,32 @@ export class PublicQueue<T> implements Queue<T> {
     return queues.logs.consume<T>(this.name, { ...parts, flow: seat === undefined ? this.flow : undefined }, options)
   }
 
+  work(handler: Handler<T>, options?: WorkOptions): Worker {
+    return new RunningWorker(this, this.#parts.queues.logs.steady, handler, options)
+  }
+
+  job(id: string): JobHandle {
+    return new PublicJob(this.name, id, this.jobs)
+  }
+
+  get jobs(): JobCalls {
+    const status: JobCalls['status'] = async (id, waitMs) => {
+      const queue = await this.#find()
+      return queue === undefined ? { keepsResults: true } : queue.job(id, waitMs)
+    }
+    const pause = (error: unknown): Promise<undefined> => {
+      expecting('NoMajority')(error)
+      return this.#parts.clock.tasks.sleep(limits.logTickMs).then(() => undefined)
+    }
+    return {
+      status,
+      poll: (id, waitMs) => status(id, waitMs).catch(pause),
+      children: async (id, from) => (await this.#find())?.children(id, from) ?? {},
+      cancel: async (id) => (await this.#find())?.cancel(id) ?? false,
+      retry: async (id) => (await this.#redrive(this.name, { max: 1, jobId: id })) > 0,
+    }
+  }
+
   async browse(options: BrowseOptions = {}): Promise<Message<T>[]> {
     return this.#browse({ max: checkMax('browseQueue', options, browseMax), selector: checkWhere(options.where) })
   }
@@ -342,7 +373,13 @@ export class PublicQueue<T> implements Queue<T> {
   async redrive(options: RedriveOptions & { to?: string } = {}): Promise<number> {
     const max = checkMax('redriveQueue', options, Number.POSITIVE_INFINITY)
     const to = options.to === undefined ? this.name : parseTopic(options.to)
-    const ids = checkIds(options)
+    return this.#redrive(to, { max, ids: checkIds(options) })
+  }
+
+  async #redrive(
+    to: TopicName,
+    { max, ids, jobId }: RedriveOptions & { max: number; jobId?: string },
+  ): Promise<number> {
     const { name, queues } = this.#parts
     // A count waits for the dead letters that the leader is forwarding.
     const { deadLetter } = (await this.counts()).settings
@@ -356,8 +393,11 @@ export class PublicQueue<T> implements Queue<T> {
       group: queueGroup,
       headers: () => queues.rules.intake.headersFor(to, {}),
     }
-    const targetOf = (headers: Headers) => (isFrom({ name, group: queueGroup }, headers) ? target : undefined)
-    return redrive({ dead, targetOf, original: queues.original }, max, ids)
+    const isChosen = (headers: Headers) => jobId === undefined || headers[sendHeaders.job] === jobId
+    const targetOf = (headers: Headers) =>
+      isFrom({ name, group: queueGroup }, headers) && isChosen(headers) ? target : undefined
+    const where = jobId && `"${sendHeaders.job}" = '${jobId.replaceAll("'", "''")}'`
+    return redrive({ dead, targetOf, where, original: queues.original }, max, ids)
   }
 
   /** Returns the first message with the deduplication id of `own`, which was just sent. That may be `own` itself. */

@@ -23,11 +23,15 @@ const redriveMax = 100
  */
 const foreignMax = 10_000
 const redriveWaitMs = 100
+/** The leader must first compare a new selector with all dead letters. */
+const selectionWaitMs = 10_000
 
 export interface RedriveParts {
   dead: { name: TopicName; backend: LogQueue; receive(options: ReceiveOptions): Promise<Letter[]> }
   /** Returns the destination of a dead letter, or undefined if this redrive must leave the dead letter alone. */
   targetOf(headers: Headers): Target | Resend | undefined
+  /** A selector that chooses among the dead letters. */
+  where?: string | undefined
   /** Builds the error for dead letters that cannot be resent because their original records were removed. */
   lostError?(lost: readonly Letter[], moved: number): GrapevineError
   /**
@@ -56,7 +60,7 @@ export interface Place {
 export type Letter = DeliveredRecord<Uint8Array>
 
 export async function redrive(parts: RedriveParts, asked: number, ids?: readonly string[]): Promise<number> {
-  const { dead } = parts
+  const { dead, where } = parts
   const chosen = ids && new Set(ids)
   const max = Math.min(asked, chosen?.size ?? asked)
   /**
@@ -70,7 +74,8 @@ export async function redrive(parts: RedriveParts, asked: number, ids?: readonly
   try {
     while (moved < max && foreign.length < foreignMax && (await dead.backend.has(isOurs))) {
       const count = chosen === undefined ? Math.min(redriveMax, max - moved) : redriveMax
-      const letters = await dead.receive({ max: count, waitMs: redriveWaitMs })
+      const waitMs = where === undefined ? redriveWaitMs : selectionWaitMs
+      const letters = await dead.receive({ max: count, waitMs, where })
       if (letters.length === 0) break
       const ours: Letter[] = []
       const sending: Promise<boolean>[] = []

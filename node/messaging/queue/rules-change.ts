@@ -21,6 +21,7 @@ const backoff = z
   .max(limits.groupExtendMsMax)
   .nullish()
   .describe('takes whole milliseconds above 0, up to 12 hours')
+const messages = z.int().min(1).max(limits.queueRatedMax).nullish().describe('takes a whole number from 1 to 1,000,000')
 
 /** `null` removes a setting. */
 export const settingsShape = z.strictObject({
@@ -56,6 +57,18 @@ export const settingsShape = z.strictObject({
   backoffMs: backoff,
   backoffMaxMs: backoff,
   paused: flag,
+  keepResultsMs: z.int().positive().max(yearMs).nullish().describe('takes whole milliseconds above 0, up to a year'),
+  keepResultsBytes: z.int().positive().nullish().describe('takes a number of bytes above 0'),
+  maxInFlight: messages,
+  maxInFlightPerTenant: messages,
+  maxRate: messages,
+  maxRatePerTenant: messages,
+  ratePeriodMs: z
+    .int()
+    .min(100)
+    .max(limits.queueThrottleMsMax)
+    .nullish()
+    .describe('takes whole milliseconds from 100 to an hour'),
 })
 
 /** Returns a copy without the undefined settings. Throws `InvalidOption` or `InvalidTopic`. */

@@ -35,6 +35,7 @@ const sendShape = z.strictObject({
   groupId: id,
   stickyGroup: id,
   dedupId: id,
+  jobId: id,
   dedupScope: z.enum(['group', 'queue']).default('group').describe('takes one of group, queue'),
   expiresMs: z.number().positive().optional().describe('takes milliseconds above 0'),
   expiresDead: z
@@ -77,7 +78,7 @@ export function checkSendOptions(options: SendOptions, fifo: boolean | undefined
   checkObject('options', options)
   checkHeaders(options.headers)
   const checked = checkOptions(sendShape, options)
-  for (const name of ['tenant', 'groupId', 'stickyGroup', 'dedupId'] as const)
+  for (const name of ['tenant', 'groupId', 'stickyGroup', 'dedupId', 'jobId'] as const)
     if (checked[name]?.isWellFormed() === false)
       throw invalidOption(name, 'has half of a surrogate pair: check whether the string was truncated')
   if (fifo && checked.groupId === undefined)

@@ -143,9 +143,9 @@ export class Requests {
   }
 
   /** Ends the responders, and resolves when their handlers have finished. */
-  async drain(): Promise<void> {
+  async drain(handlerMs: number): Promise<void> {
     const closing = Promise.all([...this.#open].map((responder) => responder.close()))
-    await waitAtMost(this.#options.steady, limits.lastRecordMs, closing)
+    await waitAtMost(this.#options.steady, handlerMs, closing)
   }
 
   close(): void {
@@ -181,10 +181,15 @@ export class Requests {
       calling.loads.set(peer, (calling.loads.get(peer) ?? 0) + 1)
       const reply = await this.#ask(peer, counted, endsAt, over)
       calling.loads.set(peer, (calling.loads.get(peer) ?? 1) - 1)
-      const { outcome, reason = '', data = new Uint8Array(0) } = reply ?? {}
+      const { outcome, reason = '', code, data = new Uint8Array(0) } = reply ?? {}
       if (outcome === 'answered') return data
       if (outcome === 'failed')
-        throw new GrapevineError('RequestFailed', `${topic}: ${reason}`, { topic, by: peer, reason })
+        throw new GrapevineError('RequestFailed', `${topic}: ${reason}`, {
+          topic,
+          by: peer,
+          reason,
+          ...(code !== undefined && { code }),
+        })
       if (outcome === 'declined' || outcome === 'busy') continue
       // The handler may have run, so from now on only the timeout ends the request.
       wasAnnounced = true

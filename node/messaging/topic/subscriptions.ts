@@ -99,10 +99,10 @@ export class Subscriptions {
     await forgetCursors(this.#options.state, topic, isGone).catch(expecting(...diskErrors))
   }
 
-  async finish(): Promise<void> {
+  async finish(handlerMs: number): Promise<void> {
     this.#isFinishing = true
     const late = Promise.withResolvers<void>()
-    const timer = this.#options.clock.after(limits.lastRecordMs, late.resolve)
+    const timer = this.#options.clock.after(handlerMs, late.resolve)
     await Promise.all(this.all().map((subscription) => subscription.finish(late.promise)))
     timer.cancel()
   }

@@ -10,6 +10,7 @@ import { linkKinds } from '../../broker/link/entries.ts'
 import { namespaceKind } from '../../broker/namespaces.ts'
 import { parameterKind } from '../../broker/parameters.ts'
 import { quotaKind } from '../../broker/quotas.ts'
+import { scheduleNameKind } from '../../broker/schedule-names.ts'
 import { cancelledScheduleKind } from '../../broker/schedules.ts'
 import { tenantKind } from '../../broker/tenancy.ts'
 import { userKinds } from '../../broker/user-entries.ts'
@@ -166,6 +167,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
       requiredSchemaKind,
       endpointKind,
       cancelledScheduleKind,
+      scheduleNameKind,
       subjectBindingKind,
       subjectLogKind,
       ...linkKinds,

@@ -34,6 +34,7 @@ export function queueHostOf(parts: Parts): QueueHost {
       const source = { topic: log.group?.topic ?? log.name, settings: queues.settingsOf(log) }
       return deadLetters.sendOf({ ...source, rules: catalog.rulesOf(log.name) }, ...dead)
     },
+    tellFamily: async (name, request) => (await queues.find(name))?.tellFamily(request),
     onLog: ({ name }) => {
       queues.rules.onRules(name)
       if (!isOwn(name)) topics.patterns.watch.onTopic(name)

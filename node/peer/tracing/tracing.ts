@@ -25,6 +25,7 @@ import type {
   CodecName,
   Group,
   GroupRecord,
+  Handler,
   Headers,
   Outgoing,
   Peer,
@@ -38,6 +39,7 @@ import type {
   Topic,
   TopicOptions,
 } from '../../base/types.ts'
+import { checkFunction } from '../../base/validate.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import { OpenedRecord, recordsOf } from '../../messaging/topic/message.ts'
@@ -99,6 +101,7 @@ function tracedQueue<T>(queue: Queue<T>): Queue<T> {
       sending(queue.name, SpanKind.PRODUCER, options, (sent) => queue.send(value, sent), idOf),
     receive: async (...asked) => (await queue.receive(...asked)).map((record) => settling(record)),
     consume: (options) => mapRecords(queue.consume(options), (record) => settling(record)),
+    work: (handler, options) => queue.work(tracedWork(queue.name, handler), options),
   })
 }
 
@@ -106,7 +109,13 @@ function tracedGroup<T>(group: Group<T>): Group<T> {
   return withOverrides(group, {
     consume: (options) =>
       mapRecords(group.consume(options), (record) => settling(record, { 'messaging.consumer.group.name': group.name })),
+    work: (handler, options) => group.work(tracedWork(group.topic, handler), options),
   })
+}
+
+function tracedWork<T>(name: string, handler: Handler<T>): Handler<T> {
+  checkFunction('handler', handler)
+  return (job) => inSpan(name, job.headers, SpanKind.CONSUMER, () => handler(job))
 }
 
 function tracedSubscription<T>(subscription: Subscription<T>, name: string | undefined): Subscription<T> {
@@ -133,15 +142,14 @@ function tracedSubscription<T>(subscription: Subscription<T>, name: string | und
 }
 
 function tracedHandler<T>(name: string, handler: RequestHandler<T>): RequestHandler<T> {
-  return async (value, request) => {
-    const parent = contextIn(request.headers)
-    const span = tracer.startSpan(
-      `process ${name}`,
-      { kind: SpanKind.SERVER, attributes: operationAttributes('process', name) },
-      parent,
-    )
-    return endAfter(span, () => context.with(trace.setSpan(parent, span), async () => handler(value, request)))
-  }
+  return (value, request) => inSpan(name, request.headers, SpanKind.SERVER, () => handler(value, request))
+}
+
+/** Runs a handler in an active `process` span. */
+function inSpan(name: string, headers: Headers, kind: SpanKind, handle: () => unknown): Promise<unknown> {
+  const parent = contextIn(headers)
+  const span = tracer.startSpan(`process ${name}`, { kind, attributes: operationAttributes('process', name) }, parent)
+  return endAfter(span, () => context.with(trace.setSpan(parent, span), async () => handle()))
 }
 
 function settling<R extends GroupRecord<unknown> | QueueRecord<unknown>>(record: R, attributes?: Attributes): R {

@@ -1,4 +1,4 @@
-/** Finds the value that a name in a selector stands for: a JMS header field, or else an application property. */
+/** Finds the value that a name in a selector stands for: a JMS header field, a job id, or else an application property. */
 import type { Headers } from '../../types.ts'
 import type { Work } from '../../wire/work.ts'
 import { sendHeaders } from '../headers.ts'
@@ -42,6 +42,7 @@ const fields = new Map<string, Reader>([
   ['JMSExpiration', ({ headers }) => long(expirationIn(headers))],
   ['JMSXGroupID', ({ headers }) => string(headers[sendHeaders.group])],
   ['JMSXGroupSeq', ({ headers }) => int(groupSequenceIn(headers))],
+  [sendHeaders.job, ({ headers }) => string(headers[sendHeaders.job])],
   // A selector must give the same result on every peer and at any time, so it sees each message as a first delivery.
   ['JMSRedelivered', () => no],
   ['JMSXDeliveryCount', () => int(1)],

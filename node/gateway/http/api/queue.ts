@@ -2,6 +2,8 @@
 import { z } from 'zod'
 import { limits } from '../../../base/limits.ts'
 import type {
+  ChildJob,
+  JobStatus,
   Push,
   PushOptions,
   PushStatus,
@@ -34,7 +36,13 @@ const settleBody = queueRef.extend({
   receipt: z.string(),
   act: z.enum(['ack', 'nack', 'reject', 'extend', 'release']),
   ms: z.number().optional(),
+  backoffMs: z.number().optional(),
+  pauseMs: z.number().optional(),
+  reason: z.string().optional(),
+  progress: z.unknown().optional(),
+  result: z.unknown().optional(),
 })
+const jobRef = queueRef.extend({ id: z.string().min(1).max(1_024) })
 const redriveBody = queueRef.extend({
   max: z.number().optional(),
   to: z.string().optional(),
@@ -57,6 +65,7 @@ const sendBody = publishedValue(
     tenant: z.string().optional(),
     groupId: z.string().optional(),
     dedupId: z.string().optional(),
+    jobId: z.string().optional(),
     dedupScope: z.enum(['group', 'queue']).optional(),
     expiresMs: z.number().optional(),
     expiresDead: z.union([z.boolean(), z.number()]).optional(),
@@ -107,6 +116,35 @@ export const queueApi = {
     needs: onQueue('read'),
     isRoutine: true,
     body: settleBody,
+  },
+  'POST /v1/queue/job': {
+    summary:
+      'Describes the job with this id. In a queue that keeps results, waits for up to `waitMs` until it has ended.',
+    needs: onQueue('read'),
+    isRoutine: true,
+    body: jobRef.extend({ waitMs: z.number().min(0).max(limits.apiPollMs).default(0) }),
+    answers: answer<{ status?: JobStatus | undefined; keepsResults: boolean }>(
+      '{ status, keepsResults }, without `status` if the queue does not know the job',
+    ),
+  },
+  'POST /v1/queue/job/children': {
+    summary: 'Lists the children of a job that have ended. If the answer has `next`, ask again with that as `from`.',
+    needs: onQueue('read'),
+    isRoutine: true,
+    body: jobRef.extend({ from: z.int().min(0).default(0) }),
+    answers: answer<{ children?: readonly ChildJob[]; next?: number | undefined }>('{ children, next }'),
+  },
+  'POST /v1/queue/job/cancel': {
+    summary: 'Cancels the job with this id. `isCancelled` is false if the job has ended or is unknown.',
+    needs: onQueue('read'),
+    body: jobRef,
+    answers: answer<{ isCancelled: boolean }>('{ isCancelled }'),
+  },
+  'POST /v1/queue/job/retry': {
+    summary: 'Moves the dead letter of a job back to its queue. `isRetried` is false if there is none.',
+    needs: all(onQueue('read'), onQueue('write')),
+    body: jobRef,
+    answers: answer<{ isRetried: boolean }>('{ isRetried }'),
   },
   'POST /v1/queue/browse': {
     summary: 'Returns messages of a queue without consuming them.',

@@ -22,14 +22,19 @@ const producerRef = z.strictObject({
 })
 const partition = z.string().regex(/^[0-9a-f]{16}\.(0|[1-9]\d{0,3})$/)
 
-const message = messageShape
-  .omit({ codec: true })
+const job = messageShape
+  .omit({ codec: true, children: true })
   .extend({ value: z.base64(), headers: z.record(z.string(), z.string()).optional() })
+/** Each child has the shape of a message. The handler checks that, because a recursive shape has no limit of depth. */
+export const messageJson = job.extend({ children: z.array(z.looseObject({})).optional() })
 const schedule = z.strictObject({
   delayMs: z.number().optional(),
   repeat: z.number().optional(),
   periodMs: z.number().optional(),
   cron: z.string().optional(),
+  timeZone: z.string().optional(),
+  missed: z.enum(['once', 'skip', 'all']).optional(),
+  name: z.string().optional(),
 })
 
 /** Kafka's clients need the same permission for a transactional id. */
@@ -37,7 +42,10 @@ const ownsTransaction: Rule = ({ id }, permit) =>
   permit.requireIn('write', namespaceOf(String(id)), `transaction:${nameOf(String(id))}`)
 
 const commits: Rule = ({ send = [], ack = [] }, permit) => {
-  for (const message of [send].flat()) sendsMessage(fieldsOf(message), permit)
+  for (let level = [send].flat().map(fieldsOf); level.length > 0; ) {
+    for (const message of level) sendsMessage(message, permit)
+    level = level.flatMap(({ children = [] }) => children).map(fieldsOf)
+  }
   for (const message of [ack].flat()) permit.require('read', fieldsOf(message).topic)
 }
 
@@ -93,11 +101,12 @@ export const transactionApi = {
     answers: answer<StepResult<'end'>>('{ producer, epoch }'),
   },
   'POST /v1/commit': {
-    summary: 'Sends messages and acknowledges received messages, either all or none. Values are in base64.',
+    summary:
+      'Sends messages and acknowledges received messages, either all or none. Values are in base64. `children` are messages too.',
     needs: commits,
     isRoutine: true,
     body: z.strictObject({
-      send: z.array(message).default([]),
+      send: z.array(messageJson).default([]),
       ack: z.array(z.strictObject({ topic: z.string(), receipt: z.string() })).default([]),
     }),
   },
@@ -112,11 +121,11 @@ export const transactionApi = {
     needs: ({ message }, permit) => sendsMessage(fieldsOf(message), permit),
     publishes: true,
     isRoutine: false,
-    body: z.strictObject({ message, schedule }),
+    body: z.strictObject({ message: messageJson, schedule }),
     answers: answer<{ id: string }>('{ id }'),
   },
   'POST /v1/schedule/cancel': {
-    summary: 'Cancels a schedule. `isCancelled` is false if there is no such schedule.',
+    summary: 'Cancels the schedule with this id or name. `isCancelled` is false if there is no such schedule.',
     needs: 'administrator',
     body: z.strictObject({ id: z.string() }),
     answers: answer<{ isCancelled: boolean }>('{ isCancelled }'),

@@ -55,12 +55,22 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       return { failed }
     },
     'POST /v1/queue/settle': async ({ body }) => {
-      const { receipt, act, ms } = body
+      const { receipt, act, ms, backoffMs, pauseMs, reason, progress, result } = body
       const record = queueOf(body).byReceipt(receipt)
-      if (act === 'nack') await record.nack({ delayMs: ms })
-      else if (act === 'extend') await record.extend(ms ?? Number.NaN)
-      else await record[act]()
+      if (act === 'nack') await record.nack({ delayMs: ms, backoffMs, pauseMs, reason })
+      else if (act === 'extend') await record.extend(ms ?? Number.NaN, { progress })
+      else if (act === 'reject') await record.reject({ reason })
+      else if (act === 'ack') await record.ack({ result })
+      else await record.nack({ reason })
     },
+    'POST /v1/queue/job': async ({ body, recheck }) => {
+      const answer = await queueOf(body).jobs.status(body.id, body.waitMs)
+      recheck()
+      return answer
+    },
+    'POST /v1/queue/job/children': ({ body }) => queueOf(body).jobs.children(body.id, body.from),
+    'POST /v1/queue/job/cancel': async ({ body }) => ({ isCancelled: await queueOf(body).job(body.id).cancel() }),
+    'POST /v1/queue/job/retry': async ({ body }) => ({ isRetried: await queueOf(body).job(body.id).retry() }),
     'POST /v1/queue/browse': async ({ body }) => {
       const { max, offset, where } = body
       const found = await queueOf(body).browsePart({ max, offset, where, bytesMax: limits.apiAnswerBytes })

@@ -1,9 +1,11 @@
 /** Handles the routes for transactions, commits and schedules. */
 
+import { limits } from '../../../base/limits.ts'
 import type { AddressedMessage } from '../../../base/types.ts'
+import { checkOptions } from '../../../base/validate.ts'
 import { blockHeaderOf, checkBlock } from '../../../base/wire/block.ts'
 import { reasonOf } from '../../../base/wire/reason.ts'
-import type { transactionApi } from '../api/transaction.ts'
+import { messageJson, type transactionApi } from '../api/transaction.ts'
 import type { ApiBroker } from '../broker.ts'
 import { badRequest } from '../failures.ts'
 import type { Body, Handlers } from '../route.ts'
@@ -20,7 +22,7 @@ export function transactionHandlers(broker: ApiBroker): Handlers<typeof transact
     'POST /v1/producer/end': ({ body }) => broker.producerCalls().end(body),
     'POST /v1/commit': async ({ body, recheck }) => {
       if (body.send.length > 0) await broker.admitRequest()?.then(recheck)
-      return peer.commit({ send: body.send.map(messageOf), ack: body.ack })
+      return peer.commit({ send: body.send.map((each) => messageOf(each)), ack: body.ack })
     },
     'GET /v1/schedules': () => peer.schedules.list(),
     'POST /v1/schedule/add': async ({ body, request: { apiCaller } }) => {
@@ -45,6 +47,8 @@ function blockOf({ block: text, producer, epoch }: Body<'POST /v1/producer/appen
   return block
 }
 
-function messageOf(json: Body<'POST /v1/schedule/add'>['message']): AddressedMessage {
-  return { ...json, value: Buffer.from(json.value, 'base64'), codec: 'bytes' }
+function messageOf(json: Body<'POST /v1/schedule/add'>['message'], depth = 1): AddressedMessage {
+  if (depth > limits.flowDepthMax) throw badRequest(`a flow may have ${limits.flowDepthMax} levels`)
+  const children = json.children?.map((child) => messageOf(checkOptions(messageJson, child), depth + 1))
+  return { ...json, children, value: Buffer.from(json.value, 'base64'), codec: 'bytes' }
 }

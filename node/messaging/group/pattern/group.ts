@@ -7,11 +7,12 @@ import type {
   Group,
   GroupEvent,
   GroupPosition,
-  GroupRecord,
   GroupSettings,
   GroupStatus,
 } from '../../../base/types/group.ts'
+import type { Handler, Worker, WorkOptions } from '../../../base/types/job.ts'
 import type { Message } from '../../../base/types/topic.ts'
+import { RunningWorker } from '../../job/worker.ts'
 import { QueueEvents } from '../../lending/client/events.ts'
 import { noRules, settingsOf } from '../../lending/rules.ts'
 import { browseMax } from '../../queue/queue.ts'
@@ -40,7 +41,11 @@ export class PatternGroup<T> implements Group<T> {
     this.#parts = parts
   }
 
-  consume(options: ConsumeOptions = {}): AsyncIterable<GroupRecord<T>> {
+  work(handler: Handler<T>, options?: WorkOptions): Worker {
+    return new RunningWorker(this, this.#groups.options.queues.logs.steady, handler, options)
+  }
+
+  consume(options: ConsumeOptions = {}): PatternConsumer<T> {
     const member = this.#member
     const { queues, clock } = this.#groups.options
     const seat = { id: queues.logs.nextSeat() }

@@ -1,12 +1,14 @@
 /** The record object that an application receives, with the methods that acknowledge, nack, reject or extend it. */
+
 import { isError } from '../../../base/errors.ts'
-import type { FeedId, QueueRecord, Settling, TopicName } from '../../../base/types.ts'
+import { limits } from '../../../base/limits.ts'
+import type { FeedId, NackOptions, QueueRecord, RejectOptions, Settling, TopicName } from '../../../base/types.ts'
 import { checkExtension } from '../../../base/validate.ts'
 import type { Codec } from '../../topic/codec.ts'
 import { asOriginal } from '../../topic/compaction-copy.ts'
 import { OpenedRecord } from '../../topic/message.ts'
 import type { Flow } from '../../topic/traffic.ts'
-import { checkNackOptions } from '../settings.ts'
+import { boundedJsonOf, checkNackOptions, checkRejectOptions } from '../remarks.ts'
 import type { DeliveryId, LoadedRecord, RecordHandler, Settler } from './delivery.ts'
 
 export function receiptOf({ feed, index, attempt, term }: DeliveryId): string {
@@ -57,9 +59,9 @@ export class Settlement<D extends DeliveryId> implements Settling {
   }
 
   /** Acknowledges the record. If `isPatient` is true, the write may wait for `limits.queueLingerMs`. */
-  ack(isPatient?: boolean): Promise<void> {
+  ack(options?: { result?: unknown }, isPatient?: boolean): Promise<void> {
     try {
-      const acked = this.#settler.ack(this.#delivery, isPatient)
+      const acked = this.#settler.ack(this.#delivery, isPatient, boundedJsonOf('result', options?.result))
       const flow = this.#flow
       this.#flow = undefined
       if (this.#countsConfirmed) return acked.then(() => flow?.add('acked'))
@@ -70,18 +72,24 @@ export class Settlement<D extends DeliveryId> implements Settling {
     }
   }
 
-  async nack(options: { delayMs?: number } = {}): Promise<void> {
-    const { delayMs } = checkNackOptions(options)
-    await this.#settler.nack(this.#delivery, delayMs)
+  async nack(options: NackOptions = {}): Promise<void> {
+    const { delayMs, backoffMs, pauseMs, reason } = checkNackOptions(options)
+    if (pauseMs && this.#settler.pause !== undefined) await this.#settler.pause(this.#delivery, pauseMs)
+    else await this.#settler.nack(this.#delivery, pauseMs || delayMs || this.#backoffMsOf(backoffMs), reason)
   }
 
-  async reject(): Promise<void> {
-    await this.#settler.reject(this.#delivery)
+  #backoffMsOf(firstMs: number | undefined): number {
+    if (!firstMs || this.#settler.hasBackoff?.()) return 0
+    return Math.min(firstMs * 2 ** (this.#delivery.attempt - 1), Math.max(firstMs, limits.workerBackoffMsMax))
   }
 
-  async extend(ms: number): Promise<void> {
+  async reject(options: RejectOptions = {}): Promise<void> {
+    await this.#settler.reject(this.#delivery, checkRejectOptions(options))
+  }
+
+  async extend(ms: number, options?: { progress?: unknown }): Promise<void> {
     checkExtension(ms)
-    await this.#settler.extend(this.#delivery, ms)
+    await this.#settler.extend(this.#delivery, ms, boundedJsonOf('progress', options?.progress))
   }
 
   release(): Promise<void> {
@@ -113,7 +121,7 @@ export class LocalSettlement extends Settlement<DeliveryId> {
   }
 
   ackPatiently(): Promise<void> {
-    return this.ack(true)
+    return this.ack(undefined, true)
   }
 
   returnUnused(): void {
@@ -172,6 +180,10 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     return this.#handler.visibilityMs
   }
 
+  get keepsResults(): boolean {
+    return this.#handler.keepsResults
+  }
+
   /** Whether the record's group delivers all records in order. */
   get isOrdered(): boolean {
     return this.#handler.isOrdered
@@ -187,24 +199,24 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     return this.#settlement.isHeld()
   }
 
-  ack(): Promise<void> {
-    return this.#settlement.ack()
+  ack(options?: { result?: unknown }): Promise<void> {
+    return this.#settlement.ack(options)
   }
 
   ackPatiently(): Promise<void> {
-    return this.#settlement.ack(true)
+    return this.#settlement.ackPatiently()
   }
 
-  nack(options?: { delayMs?: number }): Promise<void> {
+  nack(options?: NackOptions): Promise<void> {
     return this.#settlement.nack(options)
   }
 
-  reject(): Promise<void> {
-    return this.#settlement.reject()
+  reject(options?: RejectOptions): Promise<void> {
+    return this.#settlement.reject(options)
   }
 
-  extend(ms: number): Promise<void> {
-    return this.#settlement.extend(ms)
+  extend(ms: number, options?: { progress?: unknown }): Promise<void> {
+    return this.#settlement.extend(ms, options)
   }
 
   release(): Promise<void> {

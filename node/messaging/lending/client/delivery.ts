@@ -22,11 +22,15 @@ export interface LoadedRecord<D extends DeliveryId = DeliveryId> {
 /** Settles deliveries. Each method fails with `LeaseLost` if the delivery has ended. */
 export interface Settler<D> {
   /** `isPatient` means that the caller does not await the result, so the write may wait a few milliseconds. */
-  ack(delivery: D, isPatient?: boolean): Promise<void>
+  ack(delivery: D, isPatient?: boolean, result?: string): Promise<void>
   /** Gives the record back for redelivery. After its last allowed attempt, the record becomes a dead letter instead. */
-  nack(delivery: D, delayMs: number): Promise<void>
-  reject(delivery: D): Promise<void>
-  extend(delivery: D, ms: number): void | Promise<void>
+  nack(delivery: D, delayMs: number, reason?: string): Promise<void>
+  reject(delivery: D, reason?: string): Promise<void>
+  extend(delivery: D, ms: number, progress?: string): void | Promise<void>
+  /** See `NackOptions.pauseMs`. */
+  pause?(delivery: D, ms: number): Promise<void>
+  /** Whether the leader delays a record that comes back without a delay. */
+  hasBackoff?(): boolean
 }
 
 /** What a record needs from the queue that delivered it. */
@@ -34,6 +38,7 @@ export interface RecordHandler<D extends DeliveryId = DeliveryId> extends Settle
   readonly topic: TopicName
   readonly visibilityMs: number
   readonly isOrdered: boolean
+  readonly keepsResults: boolean
   /** Whether the application can still settle the delivery. */
   maySettle(delivery: D): boolean
   /** Returns the wall-clock time of the record's first delivery. */

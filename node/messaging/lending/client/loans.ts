@@ -39,6 +39,8 @@ export interface Lent {
   readonly at: number
 }
 
+type Details = Partial<Pick<Act, 'ms' | 'text' | 'evenIfReturned'>>
+
 /** If a wait on this peer uses up more of a visibility timeout than this, the timeout starts again. */
 const waitShareMax = 0.01
 
@@ -68,6 +70,14 @@ export class Loans implements RecordHandler<Loan> {
     return isOrdered(this.#queue.settings)
   }
 
+  get keepsResults(): boolean {
+    return this.#queue.settings.keepResultsMs !== undefined
+  }
+
+  hasBackoff(): boolean {
+    return Boolean(this.#queue.rules.backoffMs)
+  }
+
   /** Hands a message to the application. A message that cannot be decoded becomes a dead letter instead. */
   deliver<T>(lent: Lent, codec: Codec, owner: Owner): DeliveredRecord<T> | undefined {
     const { delivery: loan } = lent
@@ -91,8 +101,8 @@ export class Loans implements RecordHandler<Loan> {
     return record
   }
 
-  ack(loan: Loan, isPatient = false): Promise<void> {
-    if (!isPatient || loan.isSettled) return this.#settleOnce(loan, 'ack')
+  ack(loan: Loan, isPatient = false, result?: string): Promise<void> {
+    if (!isPatient || loan.isSettled) return this.#settleOnce(loan, 'ack', 0, result)
     loan.isSettled = true
     const act: Act = { verb: 'ack', offset: loan.index, count: 1, token: loan.term, ms: 0, evenIfReturned: false }
     const settling = this.#queue.settler.settlePatiently(act)
@@ -100,19 +110,25 @@ export class Loans implements RecordHandler<Loan> {
     return settling
   }
 
-  nack(loan: Loan, delayMs: number): Promise<void> {
-    const settling = this.#settleOnce(loan, 'nack', delayMs)
+  nack(loan: Loan, delayMs: number, reason?: string): Promise<void> {
+    const settling = this.#settleOnce(loan, 'nack', delayMs, reason)
     // In an ordered group, later records wait for this one.
     if (this.isOrdered) for (const consumer of this.#queue.consumers) consumer.giveBack()
     return settling
   }
 
-  reject(loan: Loan): Promise<void> {
-    return this.#settleOnce(loan, 'rejected')
+  pause(loan: Loan, ms: number): Promise<void> {
+    const settling = this.#settleOnce(loan, 'pause', ms)
+    for (const consumer of this.#queue.consumers) consumer.giveBack()
+    return settling
   }
 
-  extend(loan: Loan, ms: number): Promise<void> {
-    return this.#settleOnce(loan, 'extend', ms)
+  reject(loan: Loan, reason?: string): Promise<void> {
+    return this.#settleOnce(loan, 'rejected', 0, reason)
+  }
+
+  extend(loan: Loan, ms: number, progress?: string): Promise<void> {
+    return this.#settleOnce(loan, 'extend', ms, progress)
   }
 
   /** Restarts the visibility timeout of a message that has waited long on this peer. Call this before `deliver`. */
@@ -136,25 +152,33 @@ export class Loans implements RecordHandler<Loan> {
 
   /** Returns the object that settles deliveries which any peer may have received. */
   byReceipt(evenIfReturned: boolean): Settler<DeliveryId> {
+    const settle = (delivery: DeliveryId, verb: Verb, ms: number, text?: string): Promise<void> =>
+      this.settle(delivery, verb, { ms, text, evenIfReturned })
     return {
-      ack: (delivery) => this.settle(delivery, 'ack', 0, evenIfReturned),
-      nack: (delivery, ms) => this.settle(delivery, 'nack', ms, evenIfReturned),
-      reject: (delivery) => this.settle(delivery, 'rejected', 0, evenIfReturned),
-      extend: (delivery, ms) => this.settle(delivery, 'extend', ms, evenIfReturned),
+      ack: (delivery, _, result) => settle(delivery, 'ack', 0, result),
+      nack: (delivery, ms, reason) => settle(delivery, 'nack', ms, reason),
+      pause: (delivery, ms) => settle(delivery, 'pause', ms),
+      reject: (delivery, reason) => settle(delivery, 'rejected', 0, reason),
+      extend: (delivery, ms, progress) => settle(delivery, 'extend', ms, progress),
+      hasBackoff: () => this.hasBackoff(),
     }
   }
 
   /** Throws `QueueFull`. */
-  settle(delivery: DeliveryId & Partial<Loan>, verb: Verb, ms = 0, evenIfReturned = false): Promise<void> {
+  settle(delivery: DeliveryId & Partial<Loan>, verb: Verb, details: Details = {}): Promise<void> {
+    const { ms = 0, evenIfReturned = false, text } = details
     const { settler, logs } = this.#queue
     const { index, term } = delivery
     const held = this.#held.get(index)
     const loan = held?.term === term ? held : undefined
-    const settling = settler.settle({ verb, offset: index, count: 1, token: term, ms, evenIfReturned }, (reason) => {
-      delivery.lost = reason
-      if (loan !== undefined) this.#free(loan)
-      return this.#lost(delivery, reason)
-    })
+    const settling = settler.settle(
+      { verb, offset: index, count: 1, token: term, ms, evenIfReturned, text },
+      (reason) => {
+        delivery.lost = reason
+        if (loan !== undefined) this.#free(loan)
+        return this.#lost(delivery, reason)
+      },
+    )
     if (loan !== undefined && verb !== 'extend') this.#free(loan)
     else if (loan !== undefined) {
       loan.until = logs.steady.now() + ms
@@ -191,10 +215,10 @@ export class Loans implements RecordHandler<Loan> {
     for (const loan of [...this.#held.values()]) while (loan.owner !== undefined) await this.#freed.next()
   }
 
-  #settleOnce(loan: Loan, verb: Verb, ms = 0): Promise<void> {
+  #settleOnce(loan: Loan, verb: Verb, ms = 0, text?: string): Promise<void> {
     if (loan.isSettled) return Promise.reject(this.#lost(loan, loan.lost ?? 'settled'))
     loan.isSettled = verb !== 'extend'
-    return this.settle(loan, verb, ms)
+    return this.settle(loan, verb, { ms, text })
   }
 
   #lost(delivery: DeliveryId & Pick<Loan, 'origin'>, reason: Lost): Error {

@@ -22,6 +22,7 @@ import type { QueueLog } from '../catalog.ts'
 import type { Start } from '../feeder/start.ts'
 import type { QueueHost } from '../host.ts'
 import { unpack } from '../messages.ts'
+import type { Rules } from '../rules.ts'
 import type { LocalConsumer } from './consumer.ts'
 import { type DeliveredRecord, parseReceipt, Settlement } from './delivered-record.ts'
 import type { DeliveryId, Seat } from './delivery.ts'
@@ -113,6 +114,10 @@ export class LogQueue {
 
   get settings(): GroupSettings {
     return this.#host.settingsOf(this.log)
+  }
+
+  get rules(): Rules {
+    return this.#host.rulesOf(this.name)
   }
 
   /** The leader's latest count. An old count must not keep a client from asking again. */
@@ -260,6 +265,25 @@ export class LogQueue {
       if (original !== undefined) return { feed: original.feed, index: original.index, headers: records.headers(at) }
     }
     return { ...own, headers: {} }
+  }
+
+  async job(id: string, waitMs: number): Promise<calls.JobAnswer> {
+    await this.settler.done()
+    return this.ask(calls.jobCall, { id, waitMs }, waitMs + limits.coordinatorCallMs)
+  }
+
+  children(id: string, from: number): Promise<calls.ChildrenPage> {
+    return this.ask(calls.childrenCall, { id, from })
+  }
+
+  /** Resolves with whether the parent is in the queue. */
+  async tellFamily(request: calls.FamilyRequest): Promise<boolean> {
+    return (await this.ask(calls.familyCall, request)).hasParent
+  }
+
+  async cancel(id: string): Promise<boolean> {
+    let sends = 0
+    return (await this.ask(calls.cancelCall, () => ({ id, isRepeat: sends++ > 0 }))).isCancelled
   }
 
   async hasRoom(bytes: number, count: number): Promise<boolean> {

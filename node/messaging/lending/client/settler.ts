@@ -26,6 +26,7 @@ class QueueRound extends Round {
   readonly committed = Promise.withResolvers<void>()
   readonly isOver = this.committed.promise.catch(awaitedElsewhere)
   isPatient = true
+  textLength = 0
   sends = 0
 }
 
@@ -94,7 +95,7 @@ export class Settler extends Rounds<QueueRound> {
       throw new GrapevineError('QueueFull', message, { limitBytes: 0 })
     }
     const { acts } = round
-    if (act.verb === 'nack' || act.verb === 'unused') this.#lastReturn = round
+    if (act.verb === 'nack' || act.verb === 'unused' || act.verb === 'pause') this.#lastReturn = round
     // The consumers of a peer acknowledge in turns, and the order of acknowledgements does not matter.
     const first = act.verb === 'ack' ? Math.max(round.acksFrom, acts.length - openRunsMax) : acts.length - 1
     for (let at = acts.length - 1; at >= Math.max(0, first); at--) {
@@ -104,13 +105,15 @@ export class Settler extends Rounds<QueueRound> {
       return at
     }
     this.#acts++
+    round.textLength += act.text?.length ?? 0
     if (act.verb !== 'ack') round.acksFrom = acts.length + 1
     return acts.push(act) - 1
   }
 
   #open(): QueueRound {
     const last = this.rounds.at(-1)
-    return last?.isOpen && last.acts.length < limits.logLoansMax ? last : this.begin(new QueueRound())
+    const hasRoom = last?.isOpen && last.acts.length < limits.logLoansMax && last.textLength < limits.jobResultBytesMax
+    return hasRoom ? last : this.begin(new QueueRound())
   }
 
   protected async send(round: QueueRound): Promise<void> {
@@ -164,7 +167,7 @@ export class Settler extends Rounds<QueueRound> {
   }
 }
 
-function continues(run: Act, { verb, offset, token, ms, evenIfReturned }: Act): boolean {
-  const isNext = run.offset + run.count === offset && run.token === token
+function continues(run: Act, { verb, offset, token, ms, evenIfReturned, text }: Act): boolean {
+  const isNext = run.offset + run.count === offset && run.token === token && run.text === text
   return isNext && run.verb === verb && run.ms === ms && run.evenIfReturned === evenIfReturned
 }

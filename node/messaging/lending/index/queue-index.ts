@@ -33,12 +33,15 @@ export class QueueIndex<Note> {
   readonly all = this.select(() => true)
   /** If true, a group's first message is offered again even while later messages of the group are lent, as in SQS. */
   reoffersFirst = false
+  /** Whether a tenant's messages must wait. Call `release` when that may have ended. */
+  isHeldBack: (tenant: string) => boolean = () => false
   /** No message is due before this time. */
   wakeAt = Number.POSITIVE_INFINITY
   size = 0
   /** In ascending order, because offsets are added in ascending order. */
   readonly #pages = new Map<number, Page<Note>>()
   readonly #lanes = new Map<string, Lane>()
+  readonly #lentByTenant = new Map<string, number>()
   /** The messages that were sent to the back have fractional places, which lie just before the next offset. */
   readonly #places = new Map<number, number>()
   readonly #placed = new Map<number, number>()
@@ -158,6 +161,19 @@ export class QueueIndex<Note> {
     return this.#pageOf(offset)?.expires?.[offset % pageSpan] || Number.POSITIVE_INFINITY
   }
 
+  tenantOf(offset: number): string | undefined {
+    return this.#pageOf(offset)?.tenants?.[offset % pageSpan]
+  }
+
+  lentOf(tenant: string): number {
+    return this.#lentByTenant.get(tenant) ?? 0
+  }
+
+  /** See `ReadySet.release`. */
+  release(tenant?: string): void {
+    for (const { ready } of this.selections) ready.release(tenant)
+  }
+
   laneOf(offset: number): Lane | undefined {
     return this.#pageOf(offset)?.lanes?.[offset % pageSpan]
   }
@@ -214,10 +230,11 @@ export class QueueIndex<Note> {
 
   /** Starts a selection. Call `offer` for each offset for which `has` becomes true. */
   select(has: Selection['has']): Selection {
-    const ready = new ReadySet((place) => {
+    const offsetAt = (place: number): number | undefined => {
       const offset = Number.isInteger(place) ? (this.#places.has(place) ? undefined : place) : this.#placed.get(place)
       return offset !== undefined && this.isOffered(selection, offset) ? offset : undefined
-    })
+    }
+    const ready = new ReadySet(offsetAt, (tenant) => this.isHeldBack(tenant))
     const selection: Selection = { ready, has, end: 0, starts: new WeakMap() }
     this.selections.add(selection)
     return selection
@@ -283,6 +300,15 @@ export class QueueIndex<Note> {
     this.bytes[standing] += sign * (page.bytes[at] as number)
     if (standing === 'ready') page.ready += sign
     if (standing === 'lent' && lane !== undefined) lane.lent += sign
+    const tenant = standing === 'lent' ? page.tenants?.[at] : undefined
+    if (tenant !== undefined) this.#countLent(tenant, sign)
+  }
+
+  #countLent(tenant: string, sign: 1 | -1): void {
+    const lent = this.lentOf(tenant) + sign
+    if (lent > 0) this.#lentByTenant.set(tenant, lent)
+    else this.#lentByTenant.delete(tenant)
+    if (sign < 0) this.release(tenant)
   }
 
   /** Skips the messages that have left the group, and offers the next one. */

@@ -11,28 +11,33 @@ interface Level {
   readonly priority: number
   /** The places of each tenant's messages. The first tenant has the next turn. */
   readonly tenants: Map<string | undefined, Heap>
+  /** The tenants that have no turn until they are released. */
+  readonly heldBack: Map<string | undefined, Heap>
 }
 
 export class ReadySet {
   /** Returns the offset of the deliverable message at a place, if there is such a message. */
   readonly #offsetAt: (place: number) => number | undefined
+  readonly #isHeldBack: (tenant: string) => boolean
   /** The highest priority comes first. */
   #levels: Level[] = []
   #taken = 0
   /** The number of entries, including the outdated entries. */
   size = 0
 
-  constructor(offsetAt: (place: number) => number | undefined) {
+  constructor(offsetAt: (place: number) => number | undefined, isHeldBack: (tenant: string) => boolean) {
     this.#offsetAt = offsetAt
+    this.#isHeldBack = isHeldBack
   }
 
   add(place: number, priority: number, tenant: string | undefined): void {
     let level = this.#levels.find((each) => each.priority === priority)
     if (level === undefined) {
-      level = { priority, tenants: new Map() }
+      level = { priority, tenants: new Map(), heldBack: new Map() }
       this.#levels = [...this.#levels, level].sort((a, b) => b.priority - a.priority)
     }
-    getOrAdd(level.tenants, tenant, newHeap).add(place)
+    const places = level.heldBack.get(tenant) ?? getOrAdd(level.tenants, tenant, newHeap)
+    places.add(place)
     this.size++
   }
 
@@ -57,13 +62,28 @@ export class ReadySet {
     return this.#offsetAt(bestPlace)
   }
 
+  /** Gives a tenant, or all tenants, a turn again. A tenant that is still at its limit is held back at that turn. */
+  release(only?: string): void {
+    for (const { tenants, heldBack } of this.#levels)
+      for (const tenant of only === undefined ? heldBack.keys() : [only]) {
+        const places = heldBack.get(tenant)
+        if (places !== undefined) tenants.set(tenant, places)
+        heldBack.delete(tenant)
+      }
+  }
+
   clear(): void {
     this.#levels = []
     this.size = 0
   }
 
-  #firstOf({ tenants }: Level): number {
+  #firstOf({ tenants, heldBack }: Level): number {
     for (const [tenant, places] of tenants) {
+      if (tenant !== undefined && places.first !== undefined && this.#isHeldBack(tenant)) {
+        heldBack.set(tenant, places)
+        tenants.delete(tenant)
+        continue
+      }
       for (let place = places.first; place !== undefined; place = places.first) {
         if (this.#offsetAt(place) !== undefined) return place
         places.take()

@@ -80,7 +80,7 @@ export class DeadLetters {
   }
 
   async #send(offset: number, batch: Opened, at: number): Promise<void> {
-    const { state, queue, host, events } = this.#leader
+    const { state, queue, host, events, loans } = this.#leader
     const note = state.index.noteOf(offset)
     if (note === undefined) return
     const reason = note.state as DeadReason
@@ -92,11 +92,12 @@ export class DeadLetters {
         group: queue.group?.name ?? queueGroup,
         reason,
         attempts: note.attempt,
+        error: note.remarks?.errors?.at(-1),
         send: ({ headers = {}, ...letter }) =>
           host.sendDeadLetter(queue, { ...letter, headers: withoutCopyHeader(headers) }, reason),
       },
     )
-    state.finish(offset)
+    loans.finish(offset, { state: 'failed', reason })
     const id = `${delivery.feed}/${delivery.index}`
     events.add({ type: 'dead-letter', id, reason })
   }

@@ -40,12 +40,12 @@ export class Dispatcher {
 
   /** How many more messages the consumers accept. Messages that nobody may take now never count as deliverable. */
   get credit(): number {
-    const { consumers, steadyNow, isPaused, state } = this.#leader
-    if (isPaused || state.index.lanes > 0) return 0
+    const { consumers, steadyNow, isPaused, state, throttle } = this.#leader
+    if (isPaused || state.index.lanes > 0 || throttle.limitsTenants) return 0
     let credit = 0
     for (const [holder, { room, roomUntil }] of consumers.all)
       if (roomUntil > steadyNow && consumers.isActive(holder)) credit += room
-    return credit
+    return Math.min(credit, throttle.room)
   }
 
   async take(request: TakeRequest, arrivedAt: number): Promise<Taken> {
@@ -82,7 +82,7 @@ export class Dispatcher {
 
   /** Divides the ready messages among the waiting requests, and returns the requests that are complete. */
   lend(): readonly Pull[] {
-    const { selections, consumers, isPaused, isServing, state } = this.#leader
+    const { selections, consumers, isPaused, isServing, state, throttle } = this.#leader
     const { counts, wakeAt } = state.index
     const others = this.#waiting.outOfLine()
     if (others.length === 0 && (counts.ready === 0 || this.#waiting.all.size === 0)) {
@@ -96,12 +96,12 @@ export class Dispatcher {
     const pulls = [...others.filter(mayServe), ...next]
     const room = pulls.reduce((sum, { request }) => sum + request.max, 0)
     const isHeld = this.bundler.holds(counts.ready, this.#waiting.mayAllWait ? room : 0, wakeAt - this.#leader.now)
-    if (!isServing || isPaused || counts.ready === 0 || isHeld) return others.filter(isComplete)
+    if (!isServing || isPaused || counts.ready === 0 || isHeld || throttle.room === 0) return others.filter(isComplete)
     pulls.sort(compare)
     for (const pull of pulls) this.#findFollowers(pull)
     for (const pull of pulls) this.#giveReserved(pull)
     // If there is enough for all, a large request gets consecutive messages, which are stored and settled as one run.
-    const isEnough = counts.ready >= room
+    const isEnough = counts.ready >= room && !throttle.isActive
     const takesAll = ({ consumer, request }: Pull) =>
       consumer === undefined || (isEnough && request.max >= limits.groupBusyRecords)
     for (let from = 0, to = 0; from < pulls.length; from = to) {
@@ -206,13 +206,14 @@ export class Dispatcher {
 
   /** Gives the request one message, or all that it wants. Returns whether to go on. */
   #takeTurn(pull: Pull, takesAll: boolean): boolean {
-    const { state, settings, isFifo } = this.#leader
+    const { state, settings, isFifo, throttle } = this.#leader
     do {
-      const offset = hasRoom(pull) ? pull.selection?.ready.take(settings.strictPriority === true) : undefined
+      const offset =
+        hasRoom(pull) && throttle.room > 0 ? pull.selection?.ready.take(settings.strictPriority === true) : undefined
       if (offset === undefined) return false
       if (!pull.selection?.has(offset)) continue
       this.#giveFollowers(pull, offset)
-      if (!hasRoom(pull) || this.#mayDieUnseen(pull, offset)) {
+      if (!hasRoom(pull) || this.#mayDieUnseen(pull, offset) || !throttle.admits(offset)) {
         state.index.offer(pull.selection, offset)
         return false
       }
@@ -263,6 +264,7 @@ export class Dispatcher {
     if (consumer === undefined || selection === undefined) return
     for (const offset of consumer.reserved) {
       if (!hasRoom(pull)) return
+      if (!this.#leader.throttle.admits(offset)) continue
       consumer.reserved.delete(offset)
       const lane = index.laneOf(offset)
       if (!selection.has(offset)) index.reoffer(offset)
@@ -299,6 +301,7 @@ export class Dispatcher {
       if (next !== undefined && index.precedes(next, pull.followers.first)) return
       const offset = pull.followers.take() as number
       const lane = index.laneOf(offset) as Lane
+      if (!this.#leader.throttle.admits(offset)) continue
       this.#give(pull, offset)
       this.#addFollower(pull, lane, offset + 1)
     }
@@ -318,7 +321,9 @@ export class Dispatcher {
     let offset = index.firstIn(lane, selection, from)
     while (offset !== undefined && index.noteOf(offset)?.holder === request.holder)
       offset = index.firstIn(lane, selection, offset + 1)
-    return offset !== undefined && index.standingOf(offset) === 'ready' ? offset : undefined
+    return offset !== undefined && index.standingOf(offset) === 'ready' && this.#leader.throttle.admits(offset)
+      ? offset
+      : undefined
   }
 
   #give(pull: Pull, offset: number): boolean {
@@ -329,6 +334,7 @@ export class Dispatcher {
     pull.bytes += state.index.bytesOf(offset)
     if (pull.consumer !== undefined) pull.consumer.turn = this.nextTurn()
     if (pull.consumer?.room) pull.consumer.room--
+    this.#leader.throttle.onLent(offset)
     return true
   }
 

@@ -5,7 +5,9 @@
  * - `queue-state.ts` holds and stores the state, and `loans.ts` moves one message through it.
  * - `sends.ts` admits the messages of a queue, and `../feeder/` those of a group.
  * - `dispatcher.ts` delivers them to the consumers of `consumer-registry.ts`.
- * - `dead-letters.ts`, `migration.ts` and `mirror.ts` work in the background.
+ * - `throttle.ts` limits the deliveries, and `jobs.ts` knows the messages that have a job id.
+ * - `families.ts` holds parents back, and `endings.ts` stores how jobs have ended.
+ * - `dead-letters.ts`, `reports.ts`, `migration.ts` and `mirror.ts` work in the background.
  */
 
 import { waitAtMost } from '../../../base/async.ts'
@@ -38,7 +40,10 @@ import { isOrdered, queueGroup } from '../settings.ts'
 import { ConsumerRegistry } from './consumer-registry.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { Dispatcher } from './dispatcher.ts'
+import { Endings } from './endings.ts'
 import { LeaderEvents } from './events.ts'
+import { Families } from './families.ts'
+import { Jobs } from './jobs.ts'
 import { afterLinger } from './linger.ts'
 import { Loans } from './loans.ts'
 import { Migration } from './migration.ts'
@@ -46,8 +51,10 @@ import { Mirror } from './mirror.ts'
 import { QueueState } from './queue-state.ts'
 import type { MessageReader } from './reader.ts'
 import { Reader } from './reader.ts'
+import { Reports } from './reports.ts'
 import { Selections } from './selections.ts'
 import { Sends } from './sends.ts'
+import { Throttle } from './throttle.ts'
 
 /** How long acknowledgements wait for the consumer's next request, and the precision of delays. Both are guesses. */
 const patienceMs = 10
@@ -75,6 +82,11 @@ export class QueueLeader {
   readonly migration: Migration
   readonly mirror: Mirror
   readonly sends = new Sends(this)
+  readonly jobs = new Jobs(this)
+  readonly endings = new Endings(this)
+  readonly families = new Families(this)
+  readonly reports = new Reports(this)
+  readonly throttle: Throttle
   readonly consumers = new ConsumerRegistry(this)
   readonly dispatcher: Dispatcher
   readonly selections = new Selections(this)
@@ -119,6 +131,7 @@ export class QueueLeader {
     this.state = new QueueState(partition, logs)
     this.dispatcher = new Dispatcher(this, logs.steady)
     this.loans = new Loans(this)
+    this.throttle = new Throttle(this)
     this.migration = new Migration(this)
     this.mirror = new Mirror(this)
     this.feeder = queue.group && new Feeder(this, queue.group)
@@ -165,11 +178,12 @@ export class QueueLeader {
 
   /** Whether a new leader would soon have the same state, and nothing is due before. Ask only after an idle tick. */
   get mayUnload(): boolean {
-    const { partition, state, sends, feeder } = this
+    const { partition, state, feeder } = this
     const isUnused = this.logs.steady.now() - Math.max(this.#usedAt, this.#changedAt) >= limits.queueIdleMs
     const isShort = Math.max(partition.end - partition.start, state.index.size) < limits.queueUnloadedMax
-    const isDue = state.index.wakeAt - this.now < 2 * limits.queueIdleMs || sends.ids.size > 0
-    return this.isCurrent && this.isServing && feeder === undefined && isUnused && isShort && !isDue
+    const isDue = state.index.wakeAt - this.now < 2 * limits.queueIdleMs || !this.reports.isIdle
+    const remembers = this.#firstRemembered < Number.POSITIVE_INFINITY || this.families.size > 0
+    return this.isCurrent && this.isServing && feeder === undefined && isUnused && isShort && !isDue && !remembers
   }
 
   onUsed(): void {
@@ -213,6 +227,7 @@ export class QueueLeader {
     this.#look()
     this.#advance()
     const result = change?.() as T
+    this.families.decide()
     this.#advance()
     this.consumers.chooseActive()
     const served = this.dispatcher.lend()
@@ -257,7 +272,7 @@ export class QueueLeader {
         for (let offset = first; offset < first + count; offset++) {
           const reason = this.loans.settle(act, offset)
           // The first copy of the request may have settled the message.
-          const mayHaveReturned = verb === 'nack' && !this.state.isRevoked(offset, act.token)
+          const mayHaveReturned = (verb === 'nack' || verb === 'pause') && !this.state.isRevoked(offset, act.token)
           const isOwnWork = isRepeat && verb !== 'extend' && (reason === 'settled' || mayHaveReturned)
           if (reason !== undefined && !isOwnWork) lost.push([at, offset, reason])
         }
@@ -342,8 +357,10 @@ export class QueueLeader {
     const purge = () => {
       const before = state.index.size
       for (const offset of state.index.offsets().filter((at) => at < end))
-        if (keepInFlight ? state.index.standingOf(offset) !== 'lent' : !this.loans.isReserved(offset))
+        if (keepInFlight ? state.index.standingOf(offset) !== 'lent' : !this.loans.isReserved(offset)) {
+          this.jobs.onPurged(offset)
           state.finish(offset)
+        }
       const done = { id, end: Math.max(end, state.purgedEnd), removed: before - state.index.size }
       this.sends.ids.forgetBefore(end)
       if (start !== undefined) this.feeder?.restart(start)
@@ -361,6 +378,7 @@ export class QueueLeader {
     this.#carrying?.then(({ topic }) => this.host.placement.drop(topic, 'carried')).catch(awaitedElsewhere)
     this.feeder?.close()
     this.events.close()
+    this.jobs.close()
     this.dispatcher.close()
     this.state.store.close()
   }
@@ -368,6 +386,12 @@ export class QueueLeader {
   /** The offset of the next message. */
   get #end(): number {
     return this.feeder?.references.facts.end ?? this.partition.end
+  }
+
+  /** The first record that holds an id or a result which the queue must know. */
+  get #firstRemembered(): number {
+    const { ids, clientIds } = this.sends
+    return Math.min(...[ids, clientIds, this.jobs].map(({ firstOffset }) => firstOffset ?? Number.POSITIVE_INFINITY))
   }
 
   async #load(): Promise<void> {
@@ -408,6 +432,7 @@ export class QueueLeader {
     this.settings = host.settingsOf(queue)
     this.rules = host.rulesOf(queue.name)
     this.isPaused = this.rules.paused === true || this.rules.isStream === true
+    this.throttle.look()
     this.state.index.reoffersFirst = this.isFifo && this.settings.keepInFlight === true
     if (before !== undefined) this.loans.followClock(this.now - this.steadyNow - offsetMs)
     if (before !== undefined && before.maxReceives !== this.settings.maxReceives) this.loans.giveUpExhausted()
@@ -448,7 +473,7 @@ export class QueueLeader {
   }
 
   #wakeInTime(): void {
-    const waitMs = Math.max(wakeMsMin, this.state.index.wakeAt - this.now)
+    const waitMs = Math.max(wakeMsMin, Math.min(this.state.index.wakeAt - this.now, this.throttle.waitMs))
     const at = this.steadyNow + waitMs
     // A later deadline is found when the leader is next tidied.
     if (waitMs > limits.queueIdleMs || (this.#wake !== undefined && this.#wake.at <= at + wakeMsMin)) return
@@ -470,6 +495,9 @@ export class QueueLeader {
       return
     }
     this.sends.ids.forgetOld(this.now)
+    this.sends.clientIds.forgetOld(this.now)
+    this.jobs.tidy()
+    this.families.tidy()
     this.mirror.tick()
     this.migration.tick()
     this.#freeDisk()
@@ -491,11 +519,11 @@ export class QueueLeader {
   /** Removes the finished start of the log. If a few old messages keep much more on disk, compacts the log. */
   #freeDisk(): void {
     const { partition, state } = this
-    const end = Math.min(this.committedEnd, this.sends.ids.firstOffset ?? this.committedEnd, this.mirror.needed)
+    const end = Math.min(this.committedEnd, this.#firstRemembered, this.mirror.needed)
     const progress = partition.registers.committed(progressPrefix + queueGroup)
     if (progress === undefined || end <= partition.start) return
     partition.removeBefore(Math.min(end, Progress.decode(progress).next))
     const keptBytes = Object.values(state.index.bytes).reduce((sum, bytes) => sum + bytes, 100 * state.index.size)
-    partition.compactBefore(end, limits.queueCompactBytesMin + 2 * keptBytes)
+    partition.compactBefore(end, limits.queueCompactBytesMin + 2 * (keptBytes + this.families.bytes))
   }
 }

@@ -7,12 +7,15 @@ import { isKept } from '../dead-letter.ts'
 import type { Indexed } from '../index/queue-index.ts'
 import { backoffMsOf } from '../rules.ts'
 import { receivesMaxOf } from '../settings.ts'
+import type { Ending } from './jobs.ts'
 import type { QueueLeader } from './leader.ts'
 import type { Note, QueueState } from './queue-state.ts'
 
 const undelivered: Note = { state: 'returned', attempt: 0, token: 0, firstAt: 0, until: 0 }
 /** Smaller corrections of the clock are not worth a pass over the loans. */
 const clockStepMsMin = 1_000
+
+const completed: Ending = { state: 'completed' }
 
 export class Loans {
   readonly #leader: QueueLeader
@@ -72,12 +75,13 @@ export class Loans {
       return undefined
     }
     if (before.state === 'lapsed') this.#state.revoke(offset, before.token)
+    const { remarks } = before
     const attempt = before.attempt + 1
     const firstAt = before.firstAt || now
     const until = now + settings.visibilityMs
     const token = Math.max(partition.registers.version + (this.#state.facts.tokenBase ?? 0), before.token) + 1
     const isOvertaken = (this.#isUnused(offset) && offset + 1 < this.#seenEnd) || undefined
-    const lent: Note = { state: 'lent', attempt, token, firstAt, until, holder, number, isOvertaken, defaults }
+    const lent: Note = { state: 'lent', attempt, token, firstAt, until, holder, number, isOvertaken, defaults, remarks }
     const note = this.#shared(lent, like)
     this.#seenEnd = Math.max(this.#seenEnd, offset + 1)
     this.#state.change(offset, 'lent', note, Number.POSITIVE_INFINITY)
@@ -91,7 +95,7 @@ export class Loans {
   }
 
   /** Applies an act to one of its messages. Returns the reason if the delivery has ended. */
-  settle({ verb, token, ms, evenIfReturned }: Act, offset: number): Lost | undefined {
+  settle({ verb, token, ms, evenIfReturned, text }: Act, offset: number): Lost | undefined {
     const { index, purgedEnd } = this.#state
     const standing = index.standingOf(offset)
     const note = index.noteOf(offset)
@@ -99,19 +103,42 @@ export class Loans {
     if (standing === undefined && (verb === 'finish' || offset < purgedEnd)) return undefined
     if (standing === undefined) return this.#state.isRevoked(offset, token) ? 'expired' : 'settled'
     if (verb === 'finish') {
-      this.#state.finish(offset)
+      this.finish(offset, completed)
       return undefined
     }
     if (note?.token !== token) return 'expired'
     if (note.commit !== undefined) return verb === 'extend' ? undefined : 'settled'
     if (standing === 'dying') return note.state === verb ? undefined : 'expired'
     if (note.state === 'returned' && !evenIfReturned) return 'settled'
-    if (verb === 'ack') this.#state.finish(offset)
-    else if (verb === 'nack') this.takeBack(offset, 'returned', ms)
-    else if (verb === 'unused') this.unlend(offset)
-    else if (verb !== 'extend') this.giveUp(offset, verb)
-    else this.#state.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until: this.#leader.now + ms }))
+    if (verb === 'ack') this.finish(offset, text === undefined ? completed : { state: 'completed', result: text })
+    else if (verb === 'unused' || verb === 'pause') this.unlend(offset)
+    else if (verb === 'extend') this.#extend(offset, note, ms, text)
+    else {
+      if (text !== undefined) this.#addError(offset, note, text)
+      if (verb === 'nack') this.takeBack(offset, 'returned', ms)
+      else this.giveUp(offset, verb)
+    }
+    if (verb === 'pause') this.#leader.throttle.pause(ms)
     return undefined
+  }
+
+  /** Removes a message for good. */
+  finish(offset: number, ending: Ending): void {
+    this.#leader.jobs.onEnded(offset, ending)
+    this.#state.finish(offset)
+  }
+
+  #extend(offset: number, note: Note, ms: number, progress: string | undefined): void {
+    const isShown = progress !== undefined && this.#leader.jobs.has(offset)
+    const remarks = isShown ? { ...note.remarks, progress } : note.remarks
+    this.#state.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until: this.#leader.now + ms, remarks }))
+  }
+
+  /** The caller must store the note, by changing the message's standing. A dead letter shows only the last error. */
+  #addError(offset: number, note: Note, error: string): void {
+    const kept = this.#leader.jobs.has(offset) ? limits.jobErrorsKept : 1
+    const errors = [...(note.remarks?.errors ?? []), error].slice(-kept)
+    this.#state.restore(offset, { ...note, remarks: { ...note.remarks, errors } })
   }
 
   /** Applies one step of a commit. Returns false, and changes nothing, if the step needs a delivery that has ended. */
@@ -131,7 +158,7 @@ export class Loans {
       if (step === 'reserve')
         this.#state.change(offset, 'lent', this.#shared({ ...note, state: 'lent', until, commit: id }))
       else if (index.noteOf(offset)?.commit !== id) continue
-      else if (step === 'finish') this.#state.finish(offset)
+      else if (step === 'finish') this.finish(offset, completed)
       else this.takeBack(offset, 'returned')
     }
     return true
@@ -151,7 +178,7 @@ export class Loans {
   takeBack(offset: number, state: 'lapsed' | 'returned', delayMs = 0): void {
     if (!this.#checkReturn(offset)) return
     const { now, settings, rules, logs } = this.#leader
-    const { attempt, token, firstAt, defaults } = this.#state.index.noteOf(offset) as Note
+    const { attempt, token, firstAt, defaults, remarks } = this.#state.index.noteOf(offset) as Note
     const keepsPlace = this.#leader.isOrdered || (rules.keepPlace ?? defaults === 'keeps-place')
     if (attempt >= this.#receivesMax(defaults)) {
       if (state === 'lapsed') this.#state.revoke(offset, token)
@@ -162,15 +189,23 @@ export class Loans {
     // As in SQS, a FIFO group whose message has timed out goes behind the other groups.
     if (state === 'returned' ? !keepsPlace : settings.keepInFlight && this.#leader.isFifo)
       this.#state.index.sendToBack(offset)
-    const note = this.#shared({ state, attempt, token, firstAt, defaults, until: waitMs > 0 ? now + waitMs : 0 })
+    const note = this.#shared({
+      state,
+      attempt,
+      token,
+      firstAt,
+      defaults,
+      remarks,
+      until: waitMs > 0 ? now + waitMs : 0,
+    })
     this.#state.change(offset, waitMs > 0 ? 'delayed' : 'ready', note)
   }
 
   /** Takes back a message that no application has seen. */
   unlend(offset: number): void {
     if (!this.#checkReturn(offset)) return
-    const { attempt, token, firstAt, defaults } = this.#state.index.noteOf(offset) as Note
-    const earlier = { ...undelivered, attempt: attempt - 1, token, firstAt, defaults }
+    const { attempt, token, firstAt, defaults, remarks } = this.#state.index.noteOf(offset) as Note
+    const earlier = { ...undelivered, attempt: attempt - 1, token, firstAt, defaults, remarks }
     const note = attempt > 1 ? this.#shared(earlier) : undelivered
     this.#state.change(offset, 'ready', note)
     while (this.#isUnused(this.#seenEnd - 1)) this.#seenEnd--
@@ -182,11 +217,17 @@ export class Loans {
   }
 
   giveUp(offset: number, state: DeadReason): void {
-    const { attempt, token, firstAt } = this.#state.index.noteOf(offset) ?? undelivered
+    const { attempt, token, firstAt, remarks } = this.#state.index.noteOf(offset) ?? undelivered
     if (isKept(this.#leader.settings, state)) {
-      this.#state.change(offset, 'dying', this.#shared({ state, attempt, token, firstAt, until: 0 }))
+      this.#state.change(offset, 'dying', this.#shared({ state, attempt, token, firstAt, remarks, until: 0 }))
       this.#leader.deadLetters.add(offset)
-    } else this.#state.finish(offset)
+    } else this.finish(offset, { state: 'failed', reason: state })
+  }
+
+  /** Gives up a message for a reason that no consumer has given. */
+  fail(offset: number, error: string): void {
+    this.#addError(offset, this.#state.index.noteOf(offset) ?? undelivered, error)
+    this.giveUp(offset, 'rejected')
   }
 
   /** Call this when `maxReceives` has changed. */
@@ -225,7 +266,8 @@ export class Loans {
     const isSameTime = like.until === note.until && like.firstAt === note.firstAt
     const isSameState =
       like.state === note.state && like.commit === note.commit && like.isOvertaken === note.isOvertaken
-    const isSameAttempt = like.attempt === note.attempt && like.defaults === note.defaults
+    const isSameAttempt =
+      like.attempt === note.attempt && like.defaults === note.defaults && like.remarks === note.remarks
     this.#last = isSameLoan && isSameTime && isSameState && isSameAttempt ? like : note
     return this.#last
   }

@@ -5,7 +5,7 @@
 
 import { Wakeup } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
-import { movedHeader } from '../../../base/message/headers.ts'
+import { jobEndHeader, movedHeader } from '../../../base/message/headers.ts'
 import { awaitedElsewhere } from '../../../base/tasks.ts'
 import { copyOf, originalOf } from '../../topic/compaction-copy.ts'
 import type { QueueLeader } from './leader.ts'
@@ -65,6 +65,7 @@ export class Mirror {
       await logReader.scan(Math.max(this.needed, partition.start), end, (offset, { head, records }, at) => {
         // A message that came from the topic may still be there.
         const original = originalOf(records, at)
+        if (!original && records.hasHeader(at, [jobEndHeader])) return undefined
         const topic = original && host.placement.openedLog(queue.name)
         if (original && topic?.offsetOf(original.feed, original.seq) !== undefined) return undefined
         if (original && records.headers(at, movedHeader)[movedHeader] === 'finished') return undefined

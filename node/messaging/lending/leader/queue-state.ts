@@ -36,6 +36,14 @@ export interface Note {
   readonly isOvertaken?: true | undefined
   /** The defaults of the client that had the message last. */
   readonly defaults?: ClientDefaults | undefined
+  readonly remarks?: Remarks | undefined
+}
+
+/** What consumers have said about a message. */
+export interface Remarks {
+  readonly errors?: readonly string[] | undefined
+  /** As JSON. */
+  readonly progress?: string | undefined
 }
 
 export interface Facts {
@@ -53,6 +61,10 @@ export interface Facts {
   /** The offset up to which the messages were copied to the queue's topic, and whether the topic has readers. */
   readonly mirrored?: number
   readonly isRead?: boolean
+  /** The end of the pause that a consumer has asked for. */
+  readonly pausedUntil?: number
+  /** Under a rate limit: the time of the latest delivery on the leader `by`, and the deliveries of its period. */
+  readonly rated?: { readonly at: number; readonly by: PeerId; readonly count: number }
 }
 
 /** `time` is the clock of the leader `by` at the write. A stored page may lack both. */
@@ -74,6 +86,8 @@ export class QueueState implements Attachment {
   readonly #partition: Replica
   readonly #logs: LogContext
   readonly #changedPages = new Set<number>()
+  /** The pages in the latest result of `changes`. */
+  #writtenPages: number[] = []
   #facts: Facts
   #hasNewFacts = false
   /** Acknowledgements mostly come in order, so the progress store gets them as ranges. */
@@ -181,23 +195,25 @@ export class QueueState implements Attachment {
   }
 
   changes(): ReturnType<Attachment['changes']> {
-    const changes = this.#nextPages().map((first): [string, Uint8Array] => [pageNameOf(first), this.#encode(first)])
+    const changes: [string, Uint8Array][] = []
+    let bytes = 0
+    this.#writtenPages = []
+    for (const first of this.#changedPages) {
+      if (changes.length === limits.queuePagesPerWriteMax || bytes >= limits.queuePageBytesPerWriteMax) break
+      const page = this.#encode(first)
+      changes.push([pageNameOf(first), page])
+      this.#writtenPages.push(first)
+      bytes += page.length
+    }
     if (this.#hasNewFacts) changes.push([factsRegister, registerValueOf(this.#facts)])
     return [...changes, ...(this.companion?.changes() ?? [])]
   }
 
   onWritten(): { hasMore: boolean } {
-    for (const first of this.#nextPages()) this.#changedPages.delete(first)
+    for (const first of this.#writtenPages) this.#changedPages.delete(first)
     this.#hasNewFacts = false
     this.companion?.onWritten()
     return { hasMore: this.#changedPages.size > 0 }
-  }
-
-  #nextPages(): number[] {
-    const pages = this.#changedPages
-    return pages.size <= limits.queuePagesPerWriteMax
-      ? [...pages]
-      : [...pages.values().take(limits.queuePagesPerWriteMax)]
   }
 
   #touch(offset: number): void {

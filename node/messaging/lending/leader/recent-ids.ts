@@ -10,6 +10,12 @@ interface Sent {
 export class RecentIds {
   /** In the order of the offsets. */
   readonly #sent = new Map<string, Sent>()
+  readonly #max: number
+
+  /** Beyond `max` ids, the oldest are forgotten early. */
+  constructor(max = Number.POSITIVE_INFINITY) {
+    this.#max = max
+  }
 
   get size(): number {
     return this.#sent.size
@@ -29,6 +35,8 @@ export class RecentIds {
     const key = keyOf(id)
     this.#sent.delete(key)
     this.#sent.set(key, { offset, time })
+    // A map finds its first key slowly after many deletions, so forget many at once.
+    if (this.#sent.size > this.#max) for (const old of this.#sent.keys().take(this.#max / 10)) this.#sent.delete(old)
   }
 
   forgetOld(now: number): void {
@@ -44,6 +52,6 @@ export class RecentIds {
 }
 
 /** Gives each id the same small size. */
-function keyOf(id: string): string {
+export function keyOf(id: string): string {
   return hash('sha256', id, 'buffer').toString('latin1', 0, 16)
 }

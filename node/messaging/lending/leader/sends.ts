@@ -1,7 +1,17 @@
 /** Admits messages to a queue's log, and indexes them. Each check includes the messages that are not committed yet. */
 
 import { limits } from '../../../base/limits.ts'
-import { commitDedupPrefix, movedHeader } from '../../../base/message/headers.ts'
+import { asChild, asParent } from '../../../base/message/flow.ts'
+import {
+  clientDedupPrefix,
+  commitDedupPrefix,
+  deadLetterHeaders,
+  flowHeaders,
+  jobEndHeader,
+  movedHeader,
+  newJobHeader,
+  sendHeaders,
+} from '../../../base/message/headers.ts'
 import type { Headers } from '../../../base/types.ts'
 import { type RecordInput, recordSize } from '../../../base/wire/body.ts'
 import { peerOf, type ReplicaId } from '../../log/consensus/replica-id.ts'
@@ -12,14 +22,20 @@ import { attributesIn } from '../headers.ts'
 import { expiryUnder } from '../retention.ts'
 import { onLeaderClock } from '../sender-clock.ts'
 import type { QueueLeader } from './leader.ts'
+import type { Note } from './queue-state.ts'
 import { RecentIds } from './recent-ids.ts'
 
 type Sending = readonly [append: Append, onOutcomes: OnOutcomes, source: ReplicaId]
+
+/** `isNewJob` stands for the header `newJobHeader`, which is not stored. */
+type Item = Append['items'][number] & { readonly isNewJob?: boolean }
 
 const noHeaders: Headers = {}
 
 export class Sends implements Screen {
   readonly ids = new RecentIds()
+  /** No application has asked for these ids, so they must never make the queue refuse a message. */
+  readonly clientIds = new RecentIds(limits.queueClientIdsMax)
   readonly #leader: QueueLeader
   #held: Sending[] = []
   #heldBytes = 0
@@ -38,11 +54,22 @@ export class Sends implements Screen {
     const items = append.items.map((item) => {
       // Only a migration may name the original of a message.
       const given = item.record.headers
-      const headers = given && onLeaderClock(withoutCopyHeader(given), now, behindMs)
-      return headers === given ? item : { ...item, record: { ...item.record, headers } }
+      const headers = given && this.#withOwnJob(onLeaderClock(withoutCopyHeader(given), now, behindMs))
+      if (headers === given) return item
+      return { ...item, record: { ...item.record, headers }, isNewJob: given?.[newJobHeader] !== undefined }
     })
     leader.dispatcher.bundler.onArrival(leader.state.index.size)
     return leader.act(() => leader.partition.append({ ...append, items, screen: this }, onOutcomes, source))
+  }
+
+  /** A received message that is sent again becomes an ordinary message if its job id is taken. */
+  #withOwnJob(given: Headers): Headers {
+    if ((given[sendHeaders.job] ?? given[jobEndHeader]) === undefined) return given
+    const { [sendHeaders.job]: id, [newJobHeader]: isNew, [jobEndHeader]: _forged, ...headers } = given
+    const keepsId =
+      id !== undefined &&
+      (isNew !== undefined || attributesIn(given).jobId === undefined || this.#leader.jobs.isFree(id))
+    return keepsId ? { ...headers, [sendHeaders.job]: id } : headers
   }
 
   /** Appends the messages that arrived while the leader was loading or migrating the queue. */
@@ -51,18 +78,21 @@ export class Sends implements Screen {
     for (const sending of this.#held.splice(0)) this.append(...sending)
   }
 
-  judge({
-    record: { key, value, headers = noHeaders },
-    isForced,
-  }: Append['items'][number]): number | 'full' | undefined {
-    const { state, now } = this.#leader
+  judge({ record: { key, value, headers = noHeaders }, isForced, isNewJob }: Item): number | 'full' | undefined {
+    const { state, now, jobs, families } = this.#leader
     const attributes = attributesIn(headers)
     const id = this.idOf(key, attributes)
     const lane = this.#laneOf(key, attributes)
-    const original = id === undefined ? undefined : this.ids.find(id, now)
+    const ids = this.#idsFor(attributes)
+    const original = id === undefined ? undefined : ids.find(id, now)
     if (original !== undefined) return original
+    const { jobId } = attributes
+    const known = isNewJob && jobId !== undefined ? jobs.find(jobId) : undefined
+    if (known !== undefined) return known
+    if (jobId !== undefined && jobs.unfinished >= limits.queueRecentIdsMax) return 'full'
+    if (headers[flowHeaders.children] !== undefined && families.size >= limits.jobResultsMax) return 'full'
     if (state.index.size >= limits.queueIndexedMax) return 'full'
-    if (id !== undefined && this.ids.size >= limits.queueRecentIdsMax) return 'full'
+    if (id !== undefined && ids.size >= limits.queueRecentIdsMax) return 'full'
     if (lane !== undefined && state.index.lanes >= limits.queueLanesMax && !state.index.hasLane(lane)) return 'full'
     return isForced || this.hasRoom(value.length, 1) ? undefined : 'full'
   }
@@ -73,26 +103,49 @@ export class Sends implements Screen {
 
   /** Adds a record of the log to the index and to the deduplication ids. */
   index(offset: number, record: RecordInput, time: number, kind: 'new' | 'unfinished' | 'finished'): void {
-    const { state, loans, migration, now } = this.#leader
+    const { state, loans, migration, now, jobs, families } = this.#leader
     const { key, value, headers = noHeaders } = record
+    const original = originalIn(headers)
+    const ending = headers[jobEndHeader]
+    // A copy comes from the queue's topic, where anyone may have written the header.
+    if (ending !== undefined && original === undefined) {
+      const isFinished = kind === 'finished'
+      if (!families.onStored(ending, offset, value, isFinished)) jobs.onStored(headers, offset, time, isFinished)
+      return
+    }
     const attributes = attributesIn(headers)
     const { priority = limits.queuePriority, tenant, notBefore = 0, dedupId } = attributes
     const id = this.idOf(key, attributes)
-    const original = originalIn(headers)
     // An outage can delay the peer that finishes a commit, so each new leader starts the window of such an id again.
     const sentAt = dedupId?.startsWith(commitDedupPrefix) ? now : (original?.time ?? time)
     if (id !== undefined && offset >= state.purgedEnd && now - sentAt < limits.queueDedupMs)
-      this.ids.add(id, offset, sentAt)
+      this.#idsFor(attributes).add(id, offset, sentAt)
     if (original !== undefined) migration.onMoved(original.feed, original.index + 1)
     const moved = original && headers[movedHeader]
+    if (attributes.jobId !== undefined)
+      jobs.onMessage(attributes.jobId, offset, kind === 'finished' || moved === 'finished')
     if (kind === 'finished') return
     if (moved === 'finished') state.finish(offset)
     else {
       const note = (kind === 'new' ? undefined : state.storedNoteOf(offset)) ?? loans.noteOfMoved(Number(moved))
       const lane = this.#laneOf(key, attributes)
       const expires = this.expiryOf(headers, time)
-      loans.add(offset, { bytes: value.length, priority, expires, tenant, lane }, notBefore, note)
+      const isOwn = original === undefined && headers[deadLetterHeaders.reason] === undefined
+      const from = isOwn ? this.#joinFlow(offset, headers, notBefore, note) : notBefore
+      if (from !== undefined) loans.add(offset, { bytes: value.length, priority, expires, tenant, lane }, from, note)
+      else state.finish(offset)
     }
+  }
+
+  /** Returns the time from which the message may be delivered, or undefined if it is the second copy of a parent. */
+  #joinFlow(offset: number, headers: Headers, notBefore: number, note: Note | undefined): number | undefined {
+    const { families, jobs } = this.#leader
+    const parent = asParent(headers)
+    const child = asChild(headers)
+    const isWaiting = parent !== undefined && note === undefined
+    if (parent !== undefined && !families.onParent({ ...parent, offset, notBefore, isWaiting })) return undefined
+    if (child !== undefined) jobs.onChild(offset, child)
+    return isWaiting ? Number.POSITIVE_INFINITY : notBefore
   }
 
   expiryOf(headers: Headers, storedAt: number): number | undefined {
@@ -141,6 +194,10 @@ export class Sends implements Screen {
     if (attributes.dedupId === undefined) return undefined
     if (!this.#leader.isFifo || key === undefined) return attributes.dedupId
     return attributes.isForAllKeys ? `/${attributes.dedupId}` : `${key.length}/${key}/${attributes.dedupId}`
+  }
+
+  #idsFor({ dedupId }: SendAttributes): RecentIds {
+    return dedupId?.startsWith(clientDedupPrefix) ? this.clientIds : this.ids
   }
 
   #laneOf(key: string | undefined, { group }: SendAttributes): string | undefined {

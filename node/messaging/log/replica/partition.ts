@@ -272,8 +272,8 @@ export class Partition implements Replica {
   }
 
   append(append: Append, onOutcomes: OnOutcomes, source?: ReplicaId): boolean {
-    if (this.#lead === undefined || !this.#mayWrite(this.#lead)) return false
-    const verdict = this.#admission.judge(append, this.stored, this.#blockage)
+    if (this.#lead === undefined || !(append.isExempt || this.#mayWrite(this.#lead))) return false
+    const verdict = append.isExempt ? undefined : this.#admission.judge(append, this.stored, this.#blockage)
     this.#lead.append(verdict?.admitted ?? append, onOutcomes)
     for (const subject of verdict?.stopped ?? []) this.#lead.turns.revoke(subject)
     // The refusal may be based on uncommitted changes, or on the outdated log of a leader that has been replaced.

@@ -1,0 +1,103 @@
+/** Runs handlers in parallel for the records of any consumer. An embedded peer and a client share this code. */
+
+import { z } from 'zod'
+import { Wakeup } from '../../base/async.ts'
+import { limits } from '../../base/limits.ts'
+import { awaitedElsewhere } from '../../base/tasks.ts'
+import type { ConsumeOptions } from '../../base/types/group.ts'
+import type { Handler, Worker, WorkOptions } from '../../base/types/job.ts'
+import { checkFunction, checkObject, checkOptions } from '../../base/validate.ts'
+import { Attempt, type AttemptParts, type WorkClock, type WorkRecord } from './attempt.ts'
+
+export interface WorkSource<T> extends Pick<AttemptParts<T>, 'jobs'> {
+  consume(options: ConsumeOptions): AsyncIterable<WorkRecord<T>>
+}
+
+/** The longest delay that Node's timers support. */
+const timerMsMax = 2 ** 31 - 1
+const timeout = z.number().min(0).max(timerMsMax).optional().describe('takes milliseconds from 0 to 24 days')
+const drainShape = z.strictObject({ timeoutMs: timeout })
+const workShape = z.strictObject({
+  concurrency: z
+    .int()
+    .min(1)
+    .max(limits.groupConcurrencyMax)
+    .default(1)
+    .describe('takes a whole number from 1 to 1,000'),
+  timeoutMs: z.number().positive().max(timerMsMax).optional().describe('takes milliseconds above 0, up to 24 days'),
+  backoffMs: z
+    .number()
+    .min(0)
+    .max(limits.groupExtendMsMax)
+    .optional()
+    .describe('takes milliseconds from 0 to 12 hours'),
+  where: z.string().optional().describe('takes a selector'),
+  onError: z
+    .custom<WorkOptions['onError']>((given) => typeof given === 'function')
+    .optional()
+    .describe('takes a function'),
+})
+
+export class RunningWorker<T> implements Worker {
+  readonly ended: Promise<void>
+  readonly #parts: AttemptParts<T>
+  readonly #stop = new AbortController()
+  /** The attempts whose outcomes are not reported yet. */
+  readonly #attempts = new Set<Attempt<T>>()
+  readonly #changes = new Wakeup()
+  #running = 0
+
+  /** Throws `InvalidOption`. */
+  constructor(source: WorkSource<T>, clock: WorkClock, handler: Handler<T>, options: WorkOptions = {}) {
+    checkFunction('handler', handler)
+    checkObject('options', options)
+    const { concurrency, where, ...others } = checkOptions(workShape, options)
+    const records = source.consume({ concurrency, signal: this.#stop.signal, ...(where !== undefined && { where }) })
+    this.#parts = { ...others, handler, clock, jobs: source.jobs }
+    this.ended = this.#runAll(records, concurrency)
+  }
+
+  async drain(options: { timeoutMs?: number | undefined } = {}): Promise<void> {
+    checkObject('options', options)
+    const { timeoutMs } = checkOptions(drainShape, options)
+    const abandon = (): void => {
+      for (const attempt of this.#attempts) attempt.abandon(new Error('the worker has stopped'))
+    }
+    const timer = timeoutMs === undefined ? undefined : this.#parts.clock.after(timeoutMs, abandon)
+    this.#stop.abort()
+    await this.ended.catch(awaitedElsewhere)
+    timer?.cancel()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.drain()
+  }
+
+  async #runAll(records: AsyncIterable<WorkRecord<T>>, concurrency: number): Promise<void> {
+    try {
+      for await (const record of records) {
+        this.#start(record)
+        // A handler that has lost its lease may still run, although the consumer has room again.
+        while (this.#running >= concurrency) await this.#changes.next()
+      }
+    } finally {
+      while (this.#attempts.size > 0) await this.#changes.next()
+    }
+  }
+
+  #start(record: WorkRecord<T>): void {
+    const attempt = new Attempt(record, this.#parts)
+    const onReported = (): void => {
+      this.#attempts.delete(attempt)
+      if (this.#attempts.size === 0) this.#changes.wake()
+    }
+    this.#attempts.add(attempt)
+    this.#running++
+    attempt.run(this.#onFreed).then(onReported, onReported)
+  }
+
+  readonly #onFreed = (): void => {
+    this.#running--
+    this.#changes.wake()
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * Limits a queue's deliveries: how many are in flight, and how many begin within any one period, in total and for each
+ * tenant. The index counts the messages in flight, and sets aside the messages of a tenant that is at its limit.
+ */
+import { limits } from '../../../base/limits.ts'
+import { peerOf } from '../../log/consensus/replica-id.ts'
+import { noRules, type Rules } from '../rules.ts'
+import { skewOf } from '../sender-clock.ts'
+import type { QueueLeader } from './leader.ts'
+
+const periodMsDefault = 1_000
+
+export class Throttle {
+  /** Whether any limit or pause is in force. */
+  isActive = false
+  readonly #leader: QueueLeader
+  #rules: Rules = noRules
+  /** The deliveries of the last period are those from `#first` on. Their times are on the monotonic clock. */
+  #recent: { readonly at: number; readonly tenant: string | undefined }[] = []
+  #first = 0
+  readonly #byTenant = new Map<string, number>()
+  /**
+   * The deliveries of the previous leader's last period. Only their number is stored, so all count as made at the time
+   * of the last, and for every tenant.
+   */
+  #inherited: { readonly at: number; readonly count: number } | undefined
+
+  constructor(leader: QueueLeader) {
+    const { logs, state } = leader
+    const { rated } = state.facts
+    this.#leader = leader
+    state.index.isHeldBack = (tenant) => this.isActive && this.#isAtLimit(tenant)
+    if (rated === undefined) return
+    const now = logs.clock.now()
+    const agoMs = Math.max(0, now - rated.at - skewOf(rated.at, now, logs.topics.behindMs(rated.by)))
+    this.#inherited = { at: logs.steady.now() - agoMs, count: rated.count }
+  }
+
+  /** How many more messages may be lent now. */
+  get room(): number {
+    if (!this.isActive) return Number.POSITIVE_INFINITY
+    const { maxInFlight = Number.POSITIVE_INFINITY, maxRate = limits.queueRatedMax } = this.#rules
+    const { state } = this.#leader
+    return this.#pauseMs > 0 ? 0 : Math.max(0, Math.min(maxInFlight - state.index.counts.lent, maxRate - this.#count))
+  }
+
+  get limitsTenants(): boolean {
+    return (this.#rules.maxInFlightPerTenant ?? this.#rules.maxRatePerTenant) !== undefined
+  }
+
+  /** The time until a limit next eases by itself. */
+  get waitMs(): number {
+    const { steadyNow, state } = this.#leader
+    if (!this.isActive || state.index.counts.ready === 0) return Number.POSITIVE_INFINITY
+    const oldestAt = (this.#inherited ?? this.#recent[this.#first])?.at ?? Number.POSITIVE_INFINITY
+    return this.#pauseMs > 0 ? this.#pauseMs : oldestAt + this.#periodMs - steadyNow
+  }
+
+  admits(offset: number): boolean {
+    if (!this.isActive) return true
+    const tenant = this.#leader.state.index.tenantOf(offset)
+    return this.room > 0 && (tenant === undefined || !this.#isAtLimit(tenant))
+  }
+
+  onLent(offset: number): void {
+    const { maxRate, maxRatePerTenant } = this.#rules
+    if ((maxRate ?? maxRatePerTenant) === undefined) return
+    const { state, steadyNow, now, logs } = this.#leader
+    const tenant = state.index.tenantOf(offset)
+    if ((maxRate ?? tenant) === undefined) return
+    this.#recent.push({ at: steadyNow, tenant })
+    if (tenant !== undefined) this.#byTenant.set(tenant, (this.#byTenant.get(tenant) ?? 0) + 1)
+    state.learn({ rated: { at: now, by: peerOf(logs.me), count: this.#count } })
+  }
+
+  pause(ms: number): void {
+    if (ms > this.#pauseMs) this.#leader.state.learn({ pausedUntil: this.#leader.now + Math.ceil(ms) })
+    this.isActive = true
+  }
+
+  /** Call this when the leader has read the time and the rules. */
+  look(): void {
+    const { rules, state, steadyNow } = this.#leader
+    const before = this.#rules
+    this.#rules = rules
+    this.isActive = (rules.maxInFlight ?? rules.maxRate) !== undefined || this.limitsTenants || this.#pauseMs > 0
+    const isSame =
+      before.maxInFlightPerTenant === rules.maxInFlightPerTenant && before.maxRatePerTenant === rules.maxRatePerTenant
+    const since = steadyNow - this.#periodMs
+    const isInheritanceOver = this.#inherited !== undefined && this.#inherited.at <= since
+    if (isInheritanceOver) this.#inherited = undefined
+    if (isInheritanceOver || !isSame) state.index.release()
+    if (this.#recent.length > 0) this.#forgetUntil(since)
+  }
+
+  get #periodMs(): number {
+    return this.#rules.ratePeriodMs ?? periodMsDefault
+  }
+
+  get #pauseMs(): number {
+    const { state, now } = this.#leader
+    return (state.facts.pausedUntil ?? now) - now
+  }
+
+  get #count(): number {
+    return this.#recent.length - this.#first + (this.#inherited?.count ?? 0)
+  }
+
+  #isAtLimit(tenant: string): boolean {
+    const { maxInFlightPerTenant = Number.POSITIVE_INFINITY, maxRatePerTenant = Number.POSITIVE_INFINITY } = this.#rules
+    const recent = (this.#byTenant.get(tenant) ?? 0) + (this.#inherited?.count ?? 0)
+    return this.#leader.state.index.lentOf(tenant) >= maxInFlightPerTenant || recent >= maxRatePerTenant
+  }
+
+  #forgetUntil(time: number): void {
+    for (let oldest = this.#recent[this.#first]; oldest && oldest.at <= time; oldest = this.#recent[++this.#first]) {
+      const { tenant } = oldest
+      if (tenant === undefined) continue
+      const left = (this.#byTenant.get(tenant) ?? 1) - 1
+      if (left > 0) this.#byTenant.set(tenant, left)
+      else this.#byTenant.delete(tenant)
+      this.#leader.state.index.release(tenant)
+    }
+    if (2 * this.#first < this.#recent.length) return
+    this.#recent = this.#recent.slice(this.#first)
+    this.#first = 0
+  }
+}
