@@ -16,6 +16,7 @@ import { logKinds } from './logs.ts'
 import { pushKinds } from './pushes.ts'
 import { queueKinds } from './queues.ts'
 import { routingKinds } from './routing.ts'
+import { scheduleKinds } from './schedules.ts'
 import { schemaKinds } from './schemas.ts'
 
 const format = 2
@@ -31,7 +32,8 @@ interface Step {
 async function kindsOf(parts: DefinitionParts): Promise<Record<string, Kind>> {
   await parts.users.accounts.ready()
   await parts.view.refresh()
-  const all = [namespaceKinds, queueKinds, pushKinds, routingKinds, logKinds, schemaKinds, forwardingKinds, userKinds]
+  const objects = [namespaceKinds, queueKinds, pushKinds, routingKinds, logKinds, schemaKinds]
+  const all = [...objects, forwardingKinds, scheduleKinds, userKinds]
   return Object.assign({}, ...all.map((kinds) => kinds(parts)))
 }
 

@@ -1,4 +1,5 @@
 /** What `definitions.ts` needs to know about one kind of object. */
+
 import { z } from 'zod'
 import { GrapevineError, optionError } from '../../base/errors.ts'
 import type { TopicName } from '../../base/types.ts'
@@ -6,14 +7,17 @@ import { defaultNamespace, nameOf, storedNameOf } from '../../base/wire/namespac
 import type { Registry } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
 import type { ReplicaPlacement } from '../../messaging/topic/placement.ts'
+import type { Application } from '../application.ts'
 import type { MeshNamespaces } from '../namespaces.ts'
 import type { BrokerParts } from '../parts.ts'
+import type { Scheduler } from '../schedules.ts'
 
 export interface DefinitionParts extends BrokerParts {
   readonly entries: Registry
   readonly registry: TopicRegistry
   readonly placement: ReplicaPlacement
   readonly namespaces: MeshNamespaces
+  scheduling(): { readonly scheduler: Scheduler; readonly application: Application }
 }
 
 export type Defined = Record<string, unknown>

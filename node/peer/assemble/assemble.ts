@@ -140,10 +140,12 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     tell,
   })
   onClose(() => scheduler.close())
-  const [broker, application] = [new Broker({ ...parts, namespaces }), new Application(parts, scheduler)]
+  const application = new Application(parts, scheduler)
+  const allParts = { ...parts, namespaces, scheduling: () => ({ scheduler, application }) }
+  const broker = new Broker(allParts)
   return {
     ...modules,
-    ...assembleForwarding(assembly, { ...parts, namespaces }, broker),
+    ...assembleForwarding(assembly, allParts, broker),
     mesh,
     membership,
     broker,
