@@ -1,7 +1,10 @@
+import { withOverrides } from '../../node/base/overrides.ts'
+import { processClock } from '../../node/client/clock.ts'
 import { type GroupRecord, isError, type LogGroupRecord } from '../../node/index.ts'
+import { Attempt, type WorkRecord } from '../../node/messaging/job/attempt.ts'
 import { brokenPipe, newline, paint, tell, tellIfUnexpected, write, writeJson } from '../output.ts'
 import { jsonLine, logJsonLine } from '../print/json-line.ts'
-import { exec } from '../process/exec.ts'
+import { type ExecResult, exec } from '../process/exec.ts'
 import type { Template } from '../sub/template.ts'
 
 export type ReceivedRecord = GroupRecord<Uint8Array> | LogGroupRecord<Uint8Array>
@@ -16,9 +19,6 @@ export interface HandleOptions {
   format?: Template
   json?: boolean
 }
-
-/** The delay before a failed record is redelivered. It doubles with each attempt. */
-const retryMs = { first: 1_000, last: 300_000 }
 
 export async function handle(record: ReceivedRecord, options: HandleOptions): Promise<Outcome> {
   if (options.exec !== undefined) return execute(record, options.exec, options)
@@ -49,29 +49,44 @@ async function execute(
     GRAPEVINE_ATTEMPT: String(attempt),
     GRAPEVINE_FENCING_TOKEN: String(fencingToken),
   }
-  const extending = setInterval(() => void record.extend(leaseMs).catch(tellIfUnexpected), leaseMs / 3)
-  const { exitCode, isUnread, ms } = await exec(command, { value, env, stdout: json ? 'stderr' : 'stdout' })
-    .catch(async (error) => {
+  let ran: ExecResult | undefined
+  let outcome: Outcome = 'lost'
+  const failures: unknown[] = []
+  const run = async (): Promise<void> => {
+    ran = await exec(command, { value, env, stdout: json ? 'stderr' : 'stdout' }).catch((error) => {
       // The command could not start. It would fail for every record, so the consumer stops.
-      await record.nack().catch(tellIfUnexpected)
+      failures.push(error)
       throw error
     })
-    .finally(() => clearInterval(extending))
-  const reason = `exit ${exitCode}`
+    if (ran.exitCode !== 0) throw new Error(`exit ${ran.exitCode}`)
+  }
+  const report = async (act: Promise<void>, wanted: Outcome): Promise<void> => {
+    outcome = await settle(record, act, wanted).catch((error) => {
+      failures.push(error)
+      return 'lost'
+    })
+  }
+  const reporting = withOverrides<WorkRecord<Uint8Array>>(record, {
+    visibilityMs: leaseMs,
+    ack: () => report(record.ack(), 'acknowledged'),
+    // A consumer that stops has not judged the record, so the record comes again at once.
+    nack: (options) =>
+      ran === undefined || ran.isUnread
+        ? record.nack().catch(tellIfUnexpected)
+        : report(record.nack(options), 'refused'),
+  })
+  await new Attempt(reporting, { handler: run, clock: processClock }).run()
+  if (ran === undefined || failures.length > 0) throw failures[0]
+  const { exitCode, isUnread, ms } = ran
   if (isUnread) {
     // The reader of stdout has exited. Every further record would fail too and end up as a dead letter.
-    await record.nack().catch(tellIfUnexpected)
     // The broken pipe may also be one inside the command, so the exit code reports a failure.
     process.exitCode = exitCode
-    tell(`stopping, because the output of the command is no longer read (${reason})`)
+    tell(`stopping, because the output of the command is no longer read (exit ${exitCode})`)
     throw brokenPipe()
   }
-  const delayMs = Math.min(retryMs.first * 2 ** (attempt - 1), retryMs.last)
-  const outcome =
-    exitCode === 0
-      ? await settle(record, record.ack(), 'acknowledged')
-      : await settle(record, record.nack({ delayMs }), 'refused')
-  if (outcome === 'refused') tell(`${paint('red', `record ${id}`)} failed (${reason}), attempt ${attempt}`)
+  if (exitCode !== 0 && outcome !== 'lost')
+    tell(`${paint('red', `record ${id}`)} failed (exit ${exitCode}), attempt ${attempt}`)
   if (json) await writeJson({ id, key: key ?? null, attempt, fencingToken, outcome, exitCode, ms })
   return outcome
 }
