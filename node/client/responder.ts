@@ -1,4 +1,5 @@
 /** Implements a responder over the local API. The responder resumes when the peer restarts. */
+
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
 import { awaitedElsewhere } from '../base/tasks.ts'
@@ -7,6 +8,7 @@ import { reasonOf } from '../base/wire/reason.ts'
 import { badRequest, errorOf } from '../gateway/http/failures.ts'
 import { parseJson } from '../gateway/http/frame.ts'
 import { base64Of } from '../gateway/http/value.ts'
+import { codeOf } from '../messaging/request/calls.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
 import type { Link } from './link.ts'
 import { Stream } from './stream.ts'
@@ -107,7 +109,7 @@ export class RemoteResponder implements Responder {
         )
       if (isAsked()) this.#stream.sendValue({ id, value: base64Of(answer) })
     } catch (error) {
-      if (isAsked()) this.#stream.send({ id, failure: reasonOf(error) })
+      if (isAsked()) this.#stream.send({ id, failure: reasonOf(error), code: codeOf(error) })
     }
   }
 }

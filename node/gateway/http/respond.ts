@@ -16,7 +16,7 @@ const respondOpening = z.strictObject({ topic: z.string(), concurrency: z.number
 const responderMessage = z.union([
   z.strictObject({ id: z.int().min(0), value: z.base64() }),
   // `failure` is not validated, because a client may omit it or send a value that is not a string.
-  z.strictObject({ id: z.int().min(0), failure: z.unknown().optional() }),
+  z.strictObject({ id: z.int().min(0), failure: z.unknown().optional(), code: z.unknown().optional() }),
   z.strictObject({ type: z.literal('end') }),
 ])
 
@@ -73,6 +73,6 @@ export function serveRespond(socket: WebSocket, broker: ApiBroker, query: object
     }
     const waits = waiting.get(said.id)
     if ('value' in said) waits?.resolve(Buffer.from(said.value, 'base64'))
-    else waits?.reject(new Error(reasonOf(said.failure)))
+    else waits?.reject(Object.assign(new Error(reasonOf(said.failure)), { code: said.code }))
   }
 }

@@ -8,6 +8,8 @@ import type { EntryKind } from '../../cluster/registry/kind.ts'
 
 const bytes = z.custom<Uint8Array>((data) => data instanceof Uint8Array).optional()
 
+const errorCode = z.union([z.string().max(256), z.number()])
+
 const call = z.object({
   id: z.string().max(64),
   topic: z.string().refine((name): boolean => isTopicName(name)),
@@ -25,11 +27,17 @@ const call = z.object({
 const reply = z.object({
   outcome: z.enum(['answered', 'failed', 'running', 'declined', 'busy', 'abandoned']),
   reason: z.string().optional(),
+  code: errorCode.optional(),
   data: bytes,
 })
 
 export type Call = z.infer<typeof call>
 export type Reply = z.infer<typeof reply>
+
+/** Returns the `code` of a handler's error, if it has one that a caller can get. */
+export function codeOf(error: unknown): Reply['code'] {
+  return errorCode.safeParse(Object(error).code).data
+}
 
 export const requestCalls: Subject<Call, Reply> = { name: 'request', request: call, answer: reply, isSlow: true }
 

@@ -10,7 +10,7 @@ import { recordSize } from '../../base/wire/body.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { reasonOf } from '../../base/wire/reason.ts'
 import type { Codec } from '../topic/codec.ts'
-import type { Call, Reply } from './calls.ts'
+import { type Call, codeOf, type Reply } from './calls.ts'
 
 export interface ResponderSeat {
   readonly codec: Codec
@@ -143,6 +143,6 @@ async function replyTo(
   } catch (error) {
     // A handler that fails because its peer closes has not judged the request, so another responder gets it.
     if (isError(error, 'PeerClosed') && hasEnded()) return { outcome: 'abandoned' }
-    return { outcome: 'failed', reason: reasonOf(error) }
+    return { outcome: 'failed', reason: reasonOf(error), code: codeOf(error) }
   }
 }
