@@ -16,6 +16,7 @@ export type { ConnectOptions, LoginOptions } from './client/client.ts'
 export { decodeInvite, encodeInvite } from './cluster/invite.ts'
 export type { Monitor } from './gateway/http/monitor.ts'
 export type { Gateway, GatewayOptions } from './gateway/http/server.ts'
+export { defineQueue } from './messaging/job/declared.ts'
 export type { PeerOptions } from './peer/options.ts'
 
 /**

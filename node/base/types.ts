@@ -2,6 +2,7 @@
 export type * from './types/balance.ts'
 export type * from './types/commit.ts'
 export type * from './types/common.ts'
+export type * from './types/declared.ts'
 export type * from './types/definitions.ts'
 export type * from './types/exchange.ts'
 export type * from './types/group.ts'
