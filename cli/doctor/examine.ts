@@ -42,7 +42,7 @@ function foreignPlace(error: unknown): Place {
 }
 
 async function reach(login: Login): Promise<Peer | Place> {
-  const { api } = login
+  const api = String(login.api)
   try {
     const peer = await Promise.race([connectPeer(login), late(answerMs)])
     return peer ?? { kind: 'unreachable', api }

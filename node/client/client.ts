@@ -51,7 +51,7 @@ import type {
   TransactionSummary,
   Users,
 } from '../base/types.ts'
-import { checkNames, checkObject, invalidArgument } from '../base/validate.ts'
+import { checkNames, checkObject, invalidArgument, invalidOption } from '../base/validate.ts'
 import { parseRecordId } from '../base/wire/record-id.ts'
 import { parseTopic } from '../base/wire/topic.ts'
 import { lazySchemas } from '../broker/schemas.ts'
@@ -66,7 +66,7 @@ import { patternIn } from '../messaging/topic/pattern.ts'
 import { checkTransactionalId, PublicProducer } from '../messaging/transaction/producer.ts'
 import { remoteLinks, remoteNamespaces, remoteSecret, remoteTenants, remoteUsers } from './access.ts'
 import { remoteCommit, remoteSchedules } from './commits.ts'
-import { type ApiAccess, endpointOf } from './endpoint.ts'
+import { type ApiEndpoint, type ClusterAccess, endpointsOf } from './endpoint.ts'
 import { withEnvironment } from './environment.ts'
 import { remoteEvents } from './events.ts'
 import { remoteExchange } from './exchange.ts'
@@ -86,9 +86,9 @@ import { runTask } from './tasks.ts'
 import { publishing, RemoteTopic } from './topic.ts'
 
 /** The options of `connectPeer()`, for a login with the peer's token. */
-export interface ConnectOptions extends LinkOptions, Pick<ApiAccess, 'api' | 'ca'> {
-  /** The content of the file `token` in the peer's data directory. */
-  token: string
+export interface ConnectOptions extends LinkOptions, Pick<ClusterAccess, 'api' | 'ca'> {
+  /** The content of the file `token` in the peer's data directory. Several peers need one token each. */
+  token: string | readonly string[]
 }
 
 /** Logs in as a user of the cluster. Beyond loopback, an `api` without a scheme then means `https`. */
@@ -103,25 +103,34 @@ export interface LoginOptions extends Omit<ConnectOptions, 'token'> {
  */
 export async function connectPeer(given: Partial<ConnectOptions> | LoginOptions = {}): Promise<Peer> {
   const options = await withEnvironment(given)
-  const endpoint = endpointOf(options)
+  const endpoints = endpointsOf(options)
+  const { onConnection, find } = options
   checkLinkOptions(options)
-  const { id } = await identifyPeer(endpoint)
-  const { onConnection } = options
-  const link = new Link(endpoint, {
-    ...options,
-    onConnection: (state, reason) => {
-      if (state === 'connected') runTask('identify the peer', peer.refreshId())
-      onConnection?.(state, reason)
-    },
-  })
-  const peer = new RemotePeer(link, id)
+  if (find !== undefined && endpoints.length > 1)
+    throw invalidOption('find', 'cannot be combined with several addresses')
+  const { endpoint, id } = await firstPeerOf(endpoints)
+  const identify = (): void => runTask('identify the peer', peer.refreshId())
+  const notify: typeof onConnection = (state, reason) => {
+    if (state === 'connected') identify()
+    onConnection?.(state, reason)
+  }
+  const peer = new RemotePeer(new Link(endpoint, { ...options, onConnection: notify }, endpoints, identify), id)
   return peer
+}
+
+/** If no peer answers, rejects with the error of the first. */
+async function firstPeerOf(endpoints: readonly ApiEndpoint[]): Promise<{ endpoint: ApiEndpoint; id: PeerId }> {
+  const errors: unknown[] = []
+  for (const endpoint of endpoints) {
+    const status = await identifyPeer(endpoint).catch((error) => void errors.push(error))
+    if (status !== undefined) return { endpoint, id: status.id }
+  }
+  throw errors[0]
 }
 
 /** Returns a single-use login link for the web console. Rejects with `ApiFailed` in the same cases as `connectPeer`. */
 export async function pageLink(options: ConnectOptions | LoginOptions): Promise<string> {
-  const endpoint = endpointOf(options)
-  await identifyPeer(endpoint)
+  const { endpoint } = await firstPeerOf(endpointsOf(options))
   const { path } = await askJson(endpoint, 'POST /v1/link')
   return `${endpoint.url}${path}`
 }

@@ -21,6 +21,25 @@ export interface ApiEndpoint {
 const wanted =
   'pass the HOST:PORT that `grapevine up` prints, and the content of the file `token` in the data directory, or a user and its password'
 
+/** Like `ApiAccess`, for several peers of one cluster. Each list can also be one text with commas. */
+export interface ClusterAccess extends Omit<ApiAccess, 'api' | 'token'> {
+  /** One address, or the addresses of several peers. The client uses the first that answers, and moves on by itself. */
+  api: string | readonly string[]
+  token?: string | readonly string[] | undefined
+}
+
+/** Throws `InvalidOption`. */
+export function endpointsOf(access: ClusterAccess): ApiEndpoint[] {
+  const [apis, tokens] = [access.api, access.token].map(listOf) as [string[], string[]]
+  if (apis.length === 0) throw invalid('api', `is empty: ${wanted}`)
+  if (tokens.length !== 1 && tokens.length !== apis.length) throw invalid('token', 'takes one token for each address')
+  return apis.map((api, at) => endpointOf({ ...access, api, token: tokens[at] ?? tokens[0] }))
+}
+
+function listOf(given: unknown): unknown[] {
+  return typeof given === 'string' ? given.split(',').map((each) => each.trim()) : [given].flat()
+}
+
 /** Throws `InvalidOption`. */
 export function endpointOf({ api, token, user, password, ca }: ApiAccess): ApiEndpoint {
   const isUser = (user ?? password) !== undefined

@@ -5,10 +5,10 @@ import { z } from 'zod'
 import { optionError } from '../base/errors.ts'
 import { expecting, isSystemError } from '../base/tasks.ts'
 import { jsonOf } from '../base/wire/json.ts'
-import type { ApiAccess } from './endpoint.ts'
+import type { ClusterAccess } from './endpoint.ts'
 
 /** Rejects with `InvalidOption`. */
-export async function withEnvironment<T extends Partial<ApiAccess>>(given: T): Promise<T & ApiAccess> {
+export async function withEnvironment<T extends Partial<ClusterAccess>>(given: T): Promise<T & ClusterAccess> {
   const { GRAPEVINE_API, GRAPEVINE_DATA, GRAPEVINE_TOKEN, GRAPEVINE_PASSWORD, GRAPEVINE_CA } = process.env
   const local = GRAPEVINE_DATA ? await peerIn(GRAPEVINE_DATA) : {}
   const named = GRAPEVINE_API ? splitLogin(GRAPEVINE_API) : { api: local.api, user: undefined }

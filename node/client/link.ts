@@ -1,7 +1,9 @@
 /**
  * Tracks the peer's address, and lets streams wait while the peer is unreachable. A single request fails instead of
- * waiting, because only the caller knows whether a retry is safe.
+ * waiting, because only the caller knows whether a retry is safe. With several addresses, a request that is safe to
+ * repeat goes to the next peer.
  */
+
 import { setMaxListeners } from 'node:events'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,8 +11,19 @@ import { GrapevineError, isError } from '../base/errors.ts'
 import type { Answer, Route, RouteOf, SocketPath } from '../gateway/http/api/api.ts'
 import type { Channel, ChannelHandler } from '../gateway/http/channel.ts'
 import { type ApiEndpoint, endpointOf } from './endpoint.ts'
+import { Failover } from './failover.ts'
 import type { ConnectionState, LinkOptions } from './link-options.ts'
-import { type Ask, type Asked, askFrame, askJson, askStream, askText, connectionClosed, openChannel } from './socket.ts'
+import {
+  type Ask,
+  type Asked,
+  askFrame,
+  askJson,
+  askStream,
+  askText,
+  connectionClosed,
+  isClosedHere,
+  openChannel,
+} from './socket.ts'
 import { runTask } from './tasks.ts'
 
 /** Whether the error means that the peer is unreachable or is shutting down, in which case it may be back soon. */
@@ -24,7 +37,12 @@ export function isPeerGone(error: unknown): error is GrapevineError {
  */
 const pauseMs = { first: 100, last: 2_000 }
 
+/** Besides the reads, these requests have the same effect if they are made twice. */
+const repeatable = /^GET |^POST \/v1\/queue\/(mark|room|receive|browse|stats|configure|job|job\/children)$/
+
 export class Link {
+  /** Set if the client has several addresses. */
+  readonly failover: Failover | undefined
   readonly #options: LinkOptions
   readonly #waiting = new Set<object>()
   readonly #abandoned = new AbortController()
@@ -32,20 +50,21 @@ export class Link {
   #since = 0
   #isReconnected = false
 
-  constructor(endpoint: ApiEndpoint, options: LinkOptions) {
+  constructor(endpoint: ApiEndpoint, options: LinkOptions, all: readonly ApiEndpoint[], onMoved: () => void) {
+    this.failover = all.length > 1 ? new Failover(all, endpoint, onMoved) : undefined
     this.#endpoint = endpoint
     this.#options = options
     setMaxListeners(0, this.#abandoned.signal)
   }
 
   get endpoint(): ApiEndpoint {
-    return this.#endpoint
+    return this.failover?.endpoint ?? this.#endpoint
   }
 
   readonly ask: Ask = (route, ...[input, signal]) => {
     // A read has a timeout of its own.
     const stop = signal ?? (route.startsWith('GET') ? undefined : this.#abandoned.signal)
-    return this.#orLocatePeer(askJson(this.#endpoint, route, ...([input, stop] as Asked<typeof route>)))
+    return this.#send(route, (to, left) => askJson(to, route, ...([input, either(stop, left)] as Asked<typeof route>)))
   }
 
   /** Ends the writes that still await their responses, and refuses further ones. */
@@ -53,20 +72,20 @@ export class Link {
     this.#abandoned.abort(connectionClosed())
   }
 
-  askFrame<R extends Route>(route: R, ...asked: Asked<R>): Promise<Answer<R> | Buffer> {
-    return this.#orLocatePeer(askFrame(this.#endpoint, route, ...asked))
+  askFrame<R extends Route>(route: R, ...[input, signal]: Asked<R>): Promise<Answer<R> | Buffer> {
+    return this.#send(route, (to, left) => askFrame(to, route, ...([input, either(signal, left)] as Asked<R>)))
   }
 
   askStream(route: RouteOf<Readable>): Promise<Readable> {
-    return this.#orLocatePeer(askStream(this.#endpoint, route))
+    return this.#send(route, (to) => askStream(to, route))
   }
 
   askText(route: RouteOf<string>): Promise<string> {
-    return this.#orLocatePeer(askText(this.#endpoint, route))
+    return this.#send(route, (to) => askText(to, route))
   }
 
   open(path: SocketPath, handler: ChannelHandler): Promise<Channel> {
-    return this.#orLocatePeer(openChannel(this.#endpoint, path, handler))
+    return this.#send(`GET ${path}`, (to, left) => openChannel(to, path, handler, left))
   }
 
   /** Resolves when `stream` may try to reconnect. Rejects when `patienceMs` has passed or `stop` is aborted. */
@@ -109,13 +128,19 @@ export class Link {
     if (onConnection !== undefined) queueMicrotask(() => onConnection(state, reason))
   }
 
-  /** If the request cannot reach the peer, looks up the peer's address again for the benefit of later requests. */
-  async #orLocatePeer<T>(answer: Promise<T>): Promise<T> {
-    try {
-      return await answer
-    } catch (error) {
-      if (isError(error, 'ApiFailed') && error.data.status === 0) runTask('find the peer', this.#locatePeer())
-      throw error
+  /** If the request cannot reach the peer, looks for the peer, or for another, for the benefit of later requests. */
+  async #send<T>(route: string, ask: (to: ApiEndpoint, left: AbortSignal | undefined) => Promise<T>): Promise<T> {
+    for (let triesLeft = this.failover?.size ?? 0; ; triesLeft--) {
+      const { endpoint, failover } = this
+      try {
+        return await ask(endpoint, failover?.left)
+      } catch (error) {
+        if (isError(error, 'ApiFailed') && error.data.status === 0) runTask('find the peer', this.#locatePeer())
+        if (!isPeerGone(error) || isClosedHere(error) || triesLeft === 0) throw error
+        const hasMoved = await failover?.leave(endpoint)
+        const wasNotSent = Object(error.cause).syscall === 'connect'
+        if (!hasMoved || !(wasNotSent || repeatable.test(route))) throw error
+      }
     }
   }
 
@@ -124,4 +149,8 @@ export class Link {
     const found = await this.#options.find?.().catch(() => undefined)
     if (found !== undefined) this.#endpoint = endpointOf({ ca: this.#endpoint.ca, ...found })
   }
+}
+
+function either(one: AbortSignal | undefined, other: AbortSignal | undefined): AbortSignal | undefined {
+  return one && other ? AbortSignal.any([one, other]) : (one ?? other)
 }

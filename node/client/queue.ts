@@ -103,7 +103,8 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
     // applied only to the earlier send, such as its expiry time.
     const undelayed = options.delayMs === 0 && { [sendHeaders.notBefore]: noDelay }
     const kept = headersToResend(headers ?? {}, options.priority)
-    const sent = { ...kept, ...headersOf(asked, Date.now()), ...undelayed }
+    const dedupId = asked.dedupId ?? (owner.link.failover && checks.nextDedupId())
+    const sent = { ...kept, ...headersOf({ ...asked, dedupId }, Date.now()), ...undelayed }
     owner.assertOpen()
     const how = { ...confirmOptionsOf({ confirm, timeoutMs }, undefined), isQueue: true } as const
     const record = copyOf(recordOf(codec, { value, key: groupId, headers: sent }))

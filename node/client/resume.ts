@@ -43,6 +43,8 @@ export class Resume {
   /** The resume points of each topic. The topic that delivered a record most recently comes last. */
   readonly #points = new Map<TopicName, ResumePoints>()
   #isReady = false
+  #url: string | undefined
+  #hasMoved = false
 
   constructor(topic: TopicName, options: InternalSubscribeOptions) {
     const { name, from = 'latest', keepsOffsets = true, marksEnd, where } = options
@@ -66,6 +68,12 @@ export class Resume {
   }
 
   async opening(link: Link): Promise<Opening> {
+    // Each peer has the records in an order of its own, so another peer must send them all again.
+    if (link.failover !== undefined && (this.#url ?? link.endpoint.url) !== link.endpoint.url) {
+      this.#hasMoved = true
+      this.#points.clear()
+    }
+    this.#url = link.endpoint.url
     const first = { topic: this.#topic, name: this.#name, marksEnd: this.#marksEnd, where: this.#where }
     if (this.#isPattern && this.#name === undefined && this.#points.size > 0)
       return { path: '/v1/subscribe', first: { ...first, from: wireStart(this.#start()), points: this.#allPoints() } }
@@ -84,7 +92,8 @@ export class Resume {
     if (this.#from === 'latest' && this.#isReady) return new Date(this.#begun)
     // If we have resume points but none is usable, the peer has lost its copy of the topic. The caller's offset
     // referred to that copy, so start at 0.
-    return typeof this.#from === 'number' && this.#points.size > 0 && this.#name === undefined ? 0 : this.#from
+    const isOtherCopy = this.#points.size > 0 || this.#hasMoved
+    return typeof this.#from === 'number' && isOtherCopy && this.#name === undefined ? 0 : this.#from
   }
 
   async #findResumePoint(link: Link): Promise<ResumePoint | undefined> {

@@ -1,5 +1,7 @@
 /** The requests that a client's sends to queues wait for. All objects for one queue share them. */
+import { randomBytes } from 'node:crypto'
 import { limits } from '../base/limits.ts'
+import { clientDedupPrefix } from '../base/message/headers.ts'
 import type { TopicName } from '../base/types.ts'
 import { getOrAdd, setRecent } from '../base/wire/maps.ts'
 
@@ -10,6 +12,13 @@ export class SendChecks {
   readonly #opened = new Map<TopicName, { isFifo: boolean; at: number }>()
   readonly #opening = new Map<TopicName, Promise<unknown>>()
   readonly #turns = new Map<TopicName, Promise<unknown>>()
+  readonly #idPrefix = `${clientDedupPrefix}${randomBytes(12).toString('base64url')}.`
+  #ids = 0
+
+  /** Returns an id with which a send can be repeated on another peer. */
+  nextDedupId(): string {
+    return this.#idPrefix + (this.#ids++).toString(36)
+  }
 
   /** Calls `open` if that is due, or if the queue seems to refuse the message. Returns the call in progress. */
   opening(queue: TopicName, hasGroup: boolean, open: () => Promise<unknown>): Promise<unknown> | undefined {

@@ -2,6 +2,7 @@
  * Sends the records of `publish` and `append` calls. All topics or logs share a few connections, because an application
  * may use thousands of them.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
 import { limits } from '../base/limits.ts'
 import { awaitedElsewhere } from '../base/tasks.ts'
@@ -11,6 +12,8 @@ import type { Channel } from '../gateway/http/channel.ts'
 import { errorOf } from '../gateway/http/failures.ts'
 import { packOutgoing, parseJson } from '../gateway/http/frame.ts'
 import type { Taken, Untaken } from '../gateway/http/publish.ts'
+import type { ApiEndpoint } from './endpoint.ts'
+import { isPeerGone } from './link.ts'
 import type { RemoteOwner } from './owner.ts'
 import { connectionLost } from './socket.ts'
 import { runTask } from './tasks.ts'
@@ -26,6 +29,8 @@ export interface SendingRule<O, R> {
   isLike(a: O, b: O): boolean
   /** Computes the result for the record that comes `places` positions after the first record of a message. */
   receiptAt(first: R, places: number): R
+  /** Whether the record is stored once, even if it is sent to a second peer. */
+  isRepeatable?(options: O): boolean
 }
 
 const receiptShape = z.custom<object>((value) => typeof value === 'object' && value !== null)
@@ -66,6 +71,10 @@ export class RemoteSender<O extends object, R> {
   }
 }
 
+/** A queue remembers a deduplication id much longer than this. */
+const repeatMs = limits.queueDedupMs / 5
+const repeatPauseMs = 100
+
 interface Unsent<O> {
   id: number
   to: string
@@ -85,9 +94,13 @@ class Connection<O extends object, R> {
    */
   #busy: PromiseWithResolvers<void> | undefined
   #unsent: Unsent<O>[] = []
+  /** The pending records that another peer can get if this one is lost, with the times of their first sends. */
+  readonly #repeatable = new Map<number, Unsent<O> & { at: number }>()
   #ids = 0
   #channel: Promise<Channel> | undefined
   #idle: NodeJS.Timeout | undefined
+  /** Resolves when the client has looked for another peer. */
+  #moving: Promise<unknown> | undefined
 
   constructor(owner: RemoteOwner, rule: SendingRule<O, R>) {
     this.#owner = owner
@@ -101,6 +114,8 @@ class Connection<O extends object, R> {
     clearTimeout(this.#idle)
     if (this.#unsent.length === 0) setImmediate(() => runTask('send records', this.#sendAll()))
     this.#unsent.push({ id, to, record, options })
+    if (this.#owner.link.failover !== undefined && this.#rule.isRepeatable?.(options))
+      this.#repeatable.set(id, { id, to, record, options, at: performance.now() })
     if (this.#busy === undefined) {
       this.#busy = Promise.withResolvers()
       runTask('await receipts', this.#owner.track(this.#busy.promise))
@@ -112,6 +127,7 @@ class Connection<O extends object, R> {
   async #sendAll(): Promise<void> {
     const unsent = this.#unsent
     this.#unsent = []
+    if (unsent.length === 0) return
     // The peer refuses a connection whose default is forbidden, so the next connection must not inherit that default.
     if (this.#channel === undefined) this.#usual = unsent[0]?.to ?? this.#usual
     try {
@@ -131,7 +147,8 @@ class Connection<O extends object, R> {
         )
       }
     } catch (error) {
-      for (const { id } of unsent) this.#take(id)?.reject(error)
+      // The end of the connection decides about the repeatable records.
+      for (const { id } of unsent) if (!this.#repeatable.has(id)) this.#take(id)?.reject(error)
     }
   }
 
@@ -146,6 +163,7 @@ class Connection<O extends object, R> {
   #take(id: number): PromiseWithResolvers<R> | undefined {
     const pending = this.#pending.get(id)
     this.#pending.delete(id)
+    this.#repeatable.delete(id)
     if (this.#pending.size === 0) {
       this.#busy?.resolve()
       this.#busy = undefined
@@ -165,11 +183,14 @@ class Connection<O extends object, R> {
 
   #open(): Promise<Channel> {
     if (this.#channel) return this.#channel
-    const end = (error: unknown) => {
+    const end = (error: unknown, lostPeer?: ApiEndpoint) => {
       // Ignore an old connection. After an error, it can close so late that its replacement is already in use.
       if (this.#channel !== channel) return
       this.#channel = undefined
-      for (const id of [...this.#pending.keys()]) this.#take(id)?.reject(error)
+      for (const [id, { at }] of this.#repeatable)
+        if (lostPeer === undefined || performance.now() - at > repeatMs) this.#repeatable.delete(id)
+      for (const id of [...this.#pending.keys()]) if (!this.#repeatable.has(id)) this.#take(id)?.reject(error)
+      if (lostPeer !== undefined && this.#repeatable.size > 0) this.#repeat(lostPeer)
     }
     const channel = this.#connect(end)
     channel.catch(end)
@@ -177,26 +198,49 @@ class Connection<O extends object, R> {
     return channel
   }
 
-  async #connect(end: (error: unknown) => void): Promise<Channel> {
-    // Still undefined if `onClose` is called before the connection has opened.
-    let channel: Channel | undefined
-    const opened = await this.#owner.link.open(this.#rule.path, {
+  /** Later records queue behind the repeated ones, so the order stays. */
+  #repeat(lostPeer: ApiEndpoint): void {
+    this.#moving = Promise.all([this.#owner.link.failover?.leave(lostPeer), sleep(repeatPauseMs)])
+    this.#unsent = [...this.#repeatable.values()]
+    runTask('send records', this.#sendAll())
+  }
+
+  async #connect(end: (error: unknown, lostPeer?: ApiEndpoint) => void): Promise<Channel> {
+    const { link } = this.#owner
+    if (this.#moving !== undefined) await this.#moving
+    let peer: ApiEndpoint | undefined
+    const fail = (error: unknown): void => end(error, isPeerGone(error) ? peer : undefined)
+    const onAnswer = (answer: Taken<R> | Untaken): void => {
+      const error = 'failure' in answer && this.#repeatable.has(answer.id) ? errorOf(answer.failure, 500) : undefined
+      if (isPeerGone(error)) {
+        fail(error)
+        channel.close()
+      } else this.#onAnswer(answer)
+    }
+    const channel: Channel = await link.open(this.#rule.path, {
       onText: (text) => {
         const message = parseJson(text, peerMessage)
-        if (message.type === 'answers') for (const answer of message.answers) this.#onAnswer(answer as Taken<R>)
+        if (message.type === 'answers') for (const answer of message.answers) onAnswer(answer as Taken<R>)
         if (message.type === 'receipt') this.#take(message.id)?.resolve(message.receipt as R)
         if (message.type === 'failed') this.#take(message.id)?.reject(errorOf(message.failure, 500))
-        if (message.type === 'error') end(errorOf(message, 500))
+        if (message.type === 'error') fail(errorOf(message, 500))
       },
       onFrame: () => {},
       onClose: () => {
-        if (channel !== undefined) this.#owner.release(channel)
-        end(connectionLost())
+        this.#owner.release(open)
+        fail(connectionLost())
       },
     })
-    channel = opened
+    const open = {
+      close(): void {
+        peer = undefined
+        channel.close()
+      },
+    }
+    peer = link.endpoint
     channel.send({ [this.#rule.field]: this.#usual })
-    return this.#owner.adopt(channel)
+    this.#owner.adopt(open)
+    return channel
   }
 }
 

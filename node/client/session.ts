@@ -73,6 +73,7 @@ export class Session {
 
   async close(): Promise<void> {
     this.#state = 'closed'
+    this.link.failover?.close()
     for (const end of this.#work.values()) end?.()
     const patience = setTimeout(() => this.link.abandon(), limits.confirmTimeoutMs)
     await this.#closeAll()

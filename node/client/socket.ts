@@ -33,8 +33,15 @@ export function connectionLost(
   return new GrapevineError('ApiFailed', `${what}: is the peer still running?`, { status: 0 }, cause)
 }
 
+class ClosedHere extends GrapevineError<'PeerClosed'> {}
+
 export function connectionClosed(): GrapevineError<'PeerClosed'> {
-  return new GrapevineError('PeerClosed', 'this connection to the peer is closed: open another with connectPeer', {})
+  return new ClosedHere('PeerClosed', 'this connection to the peer is closed: open another with connectPeer', {})
+}
+
+/** Whether the error says that this client has closed, and not that its peer has. */
+export function isClosedHere(error: unknown): boolean {
+  return error instanceof ClosedHere
 }
 
 function connectFailure({ url }: ApiEndpoint, error: unknown): GrapevineError<'ApiFailed'> {
@@ -162,7 +169,13 @@ function queryOf(input: object): string {
   return given.length === 0 ? '' : `?${new URLSearchParams(given)}`
 }
 
-export function openChannel(endpoint: ApiEndpoint, path: SocketPath, handler: ChannelHandler): Promise<Channel> {
+/** The socket is destroyed when `left` aborts. `handler` hears of the close only if the socket has opened. */
+export function openChannel(
+  endpoint: ApiEndpoint,
+  path: SocketPath,
+  handler: ChannelHandler,
+  left?: AbortSignal,
+): Promise<Channel> {
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(endpoint.url.replace(/^http/, 'ws') + path, {
       headers: { authorization: endpoint.authorization, 'user-agent': agent },
@@ -171,14 +184,16 @@ export function openChannel(endpoint: ApiEndpoint, path: SocketPath, handler: Ch
       maxPayload: limits.apiBodyBytesMax,
       handshakeTimeout: handshakeMs,
     })
-    const channel = new Channel(socket, handler)
+    const destroy = (): void => socket.terminate()
+    left?.addEventListener('abort', destroy)
+    socket.on('close', () => left?.removeEventListener('abort', destroy))
     socket.on('unexpected-response', (request, response) => {
       refusalOf(endpoint, response)
         .then(reject, reject)
         .finally(() => request.destroy())
     })
     socket.on('error', (error) => reject(connectFailure(endpoint, error)))
-    socket.on('open', () => resolve(channel))
+    socket.on('open', () => resolve(new Channel(socket, handler)))
   })
 }
 

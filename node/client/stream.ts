@@ -104,6 +104,7 @@ export class Stream {
       isOver = true
       ended.resolve(reason)
     }
+    const { endpoint, failover } = this.#link
     const { path, first } = await this.#parts.opening(this.#connections > 0)
     if (this.#stop.signal.aborted) return
     const heard = (act: () => void) => {
@@ -122,6 +123,8 @@ export class Stream {
         }),
       onClose: () => this.#end(connectionLost()),
     })
+    // The first message can hold a position that only the earlier peer understands.
+    if (failover !== undefined && endpoint !== this.#link.endpoint) this.#end(connectionLost())
     if (isOver) {
       channel.close()
       return ended.promise
