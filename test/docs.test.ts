@@ -147,6 +147,15 @@ test(
   { deadlineMs: 60_000 },
 )
 
+test(
+  'the example of definitions is applied and exported',
+  async ({ dir }) => {
+    const { out, err } = await play(dir(), sessionOf('grapevine apply shop.yaml'))
+    assert.match(out, /timeZone"?: "?Europe\/Berlin/, err)
+  },
+  { deadlineMs: 60_000 },
+)
+
 /** GRAPEVINE_SOAK=1 uses all flights. That takes about ten minutes, because each flight starts a process. */
 const flightCount = process.env.GRAPEVINE_SOAK === undefined ? 300 : 200_000
 

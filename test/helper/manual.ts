@@ -31,7 +31,7 @@ export const isGenerated = ({ text }: Page): boolean => /^# .*\n\n<!-- Generated
 
 /** Returns the parts of a page whose blocks depend on each other, and must run in order. */
 export function walkthroughsOf({ path, text }: Page): string[] {
-  if (/^docs\/start\/(tutorial|work-queue|event-sourcing)\.md$/.test(path)) return [text]
+  if (/^docs\/start\/(tutorial|javascript|work-queue|event-sourcing)\.md$/.test(path)) return [text]
   return text.split(/^(?=## )/m).filter((section) => section.startsWith('## Walkthrough: '))
 }
 
@@ -67,6 +67,7 @@ export const modules: Record<string, string> = {
       '@stomp/stompjs',
       'uvu',
       'uvu/assert',
+      'zod',
     ].map((name) => [name, import.meta.resolve(name)]),
   ),
 }
