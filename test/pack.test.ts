@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import * as assert from 'uvu/assert'
 import { version as ours } from '../node/base/version.ts'
 import { takeFirstSteps } from './helper/first-steps.ts'
+import { pages } from './helper/manual.ts'
 import { suite } from './helper/suite.ts'
 
 const test = suite('pack')
@@ -117,6 +118,10 @@ test('its bill of materials and its licences cover the peer and the web console'
     const { version } = components.find(({ name }) => name === library)
     assert.match(read('licences.txt'), `\n${library} ${version} (`)
   }
+})
+
+test('it has every page of the manual', () => {
+  for (const { path, text } of pages) assert.is(readFileSync(join(user, 'node_modules/grapevine', path), 'utf8'), text)
 })
 
 test('it runs a peer and the first program of the README', () => takeFirstSteps(user), { deadlineMs: 120_000 })
