@@ -16,6 +16,8 @@ export interface ApiEndpoint {
   url: string
   authorization: string
   ca: Buffer | undefined
+  /** Aborts when the client has given up this peer for another. That ends all requests and connections to it. */
+  left?: AbortSignal
 }
 
 const wanted =

@@ -13,6 +13,8 @@ import { runTask } from './tasks.ts'
 /** How often the client checks its peer, and how long it waits for the answer. Both are guesses. */
 const probeEveryMs = 1_000
 const probeMs = 5_000
+/** The last check before the client leaves. An earlier one may have failed because this process was busy. */
+const lastProbeMs = 1_000
 
 /** A peer that is `unready` still finishes what it has begun. */
 type Health = 'gone' | 'unready' | 'alone' | 'ready'
@@ -26,7 +28,7 @@ export class Failover {
 
   constructor(endpoints: readonly ApiEndpoint[], first: ApiEndpoint, onMoved: () => void) {
     this.#endpoints = endpoints
-    this.#current = first
+    this.#current = { ...first, left: this.#left.signal }
     this.#onMoved = onMoved
     this.#watch = setInterval(() => runTask('check the peer', this.#check()), probeEveryMs).unref()
   }
@@ -39,15 +41,9 @@ export class Failover {
     return this.#endpoints.length
   }
 
-  /** Aborts when the client has given up the present peer, and with it all requests and connections to that peer. */
-  get left(): AbortSignal {
-    return this.#left.signal
-  }
-
-  /** Call this when a request to `failed` has found its peer gone. Resolves with whether the client has another. */
-  async leave(failed: ApiEndpoint): Promise<boolean> {
-    if (failed === this.#current) await this.#move('unready')
-    return failed !== this.#current
+  /** Call this when a request to `failed` has found its peer gone. Resolves with whether a peer is ready now. */
+  async onFailed(failed: ApiEndpoint): Promise<boolean> {
+    return failed !== this.#current || this.#look()
   }
 
   close(): void {
@@ -56,29 +52,33 @@ export class Failover {
 
   readonly #check = singleFlight(async (): Promise<void> => {
     const endpoint = this.#current
-    const health = await healthOf(endpoint)
-    if (health !== 'ready' && endpoint === this.#current) await this.#move(health)
+    if ((await healthOf(endpoint, probeMs)) !== 'ready') await this.onFailed(endpoint)
   })
 
   /** Moves to the first peer that turns out to be better off than the present one. */
-  readonly #move = singleFlight(async (health: Health): Promise<void> => {
-    const others = this.#endpoints.filter((each) => each !== this.#current)
-    const probes = others.map(async (endpoint) => ({ endpoint, health: await healthOf(endpoint) }))
+  readonly #look = singleFlight(async (): Promise<boolean> => {
+    const health = await healthOf(this.#current, lastProbeMs)
+    if (health === 'ready') return true
+    const others = this.#endpoints.filter(({ url }) => url !== this.#current.url)
+    const probes = others.map(async (endpoint) => ({ endpoint, health: await healthOf(endpoint, probeMs) }))
     const firstWith = (wanted: Health) =>
       Promise.any(probes.map(async (probe) => ((await probe).health === wanted ? probe : Promise.reject())))
     // The rejections only say that no peer has that health.
     const better = await firstWith('ready')
       .catch(() => (health === 'alone' ? undefined : firstWith('alone')))
       .catch(() => undefined)
-    if (better === undefined) return
+    if (better !== undefined) this.#moveTo(better.endpoint, health === 'unready' ? limits.drainMs : 0)
+    return better !== undefined || health === 'alone'
+  })
+
+  #moveTo(endpoint: ApiEndpoint, graceMs: number): void {
     const left = this.#left
     const lost = connectionLost(`the client has left the peer at ${this.#current.url}`)
-    this.#current = better.endpoint
     this.#left = controller()
-    if (health === 'unready') setTimeout(() => left.abort(lost), limits.drainMs).unref()
-    else left.abort(lost)
+    this.#current = { ...endpoint, left: this.#left.signal }
+    setTimeout(() => left.abort(lost), graceMs).unref()
     this.#onMoved()
-  })
+  }
 }
 
 function controller(): AbortController {
@@ -87,9 +87,9 @@ function controller(): AbortController {
   return left
 }
 
-async function healthOf(endpoint: ApiEndpoint): Promise<Health> {
+async function healthOf(endpoint: ApiEndpoint, timeoutMs: number): Promise<Health> {
   try {
-    const answer = await askJson(endpoint, 'GET /readyz/consumers', undefined, AbortSignal.timeout(probeMs))
+    const answer = await askJson(endpoint, 'GET /readyz/consumers', undefined, AbortSignal.timeout(timeoutMs))
     return answer.friends === 0 ? 'alone' : 'ready'
   } catch (error) {
     // The status 503 comes without the body of an error, and so without a cause.

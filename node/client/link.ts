@@ -64,7 +64,7 @@ export class Link {
   readonly ask: Ask = (route, ...[input, signal]) => {
     // A read has a timeout of its own.
     const stop = signal ?? (route.startsWith('GET') ? undefined : this.#abandoned.signal)
-    return this.#send(route, (to, left) => askJson(to, route, ...([input, either(stop, left)] as Asked<typeof route>)))
+    return this.#send(route, (to) => askJson(to, route, ...([input, stop] as Asked<typeof route>)))
   }
 
   /** Ends the writes that still await their responses, and refuses further ones. */
@@ -72,8 +72,8 @@ export class Link {
     this.#abandoned.abort(connectionClosed())
   }
 
-  askFrame<R extends Route>(route: R, ...[input, signal]: Asked<R>): Promise<Answer<R> | Buffer> {
-    return this.#send(route, (to, left) => askFrame(to, route, ...([input, either(signal, left)] as Asked<R>)))
+  askFrame<R extends Route>(route: R, ...asked: Asked<R>): Promise<Answer<R> | Buffer> {
+    return this.#send(route, (to) => askFrame(to, route, ...asked))
   }
 
   askStream(route: RouteOf<Readable>): Promise<Readable> {
@@ -85,7 +85,7 @@ export class Link {
   }
 
   open(path: SocketPath, handler: ChannelHandler): Promise<Channel> {
-    return this.#send(`GET ${path}`, (to, left) => openChannel(to, path, handler, left))
+    return this.#send(`GET ${path}`, (to) => openChannel(to, path, handler))
   }
 
   /** Resolves when `stream` may try to reconnect. Rejects when `patienceMs` has passed or `stop` is aborted. */
@@ -129,17 +129,17 @@ export class Link {
   }
 
   /** If the request cannot reach the peer, looks for the peer, or for another, for the benefit of later requests. */
-  async #send<T>(route: string, ask: (to: ApiEndpoint, left: AbortSignal | undefined) => Promise<T>): Promise<T> {
+  async #send<T>(route: string, ask: (to: ApiEndpoint) => Promise<T>): Promise<T> {
     for (let triesLeft = this.failover?.size ?? 0; ; triesLeft--) {
       const { endpoint, failover } = this
       try {
-        return await ask(endpoint, failover?.left)
+        return await ask(endpoint)
       } catch (error) {
         if (isError(error, 'ApiFailed') && error.data.status === 0) runTask('find the peer', this.#locatePeer())
         if (!isPeerGone(error) || isClosedHere(error) || triesLeft === 0) throw error
-        const hasMoved = await failover?.leave(endpoint)
+        const hasPeer = await failover?.onFailed(endpoint)
         const wasNotSent = Object(error.cause).syscall === 'connect'
-        if (!hasMoved || !(wasNotSent || repeatable.test(route))) throw error
+        if (!hasPeer || !(wasNotSent || repeatable.test(route))) throw error
       }
     }
   }
@@ -149,8 +149,4 @@ export class Link {
     const found = await this.#options.find?.().catch(() => undefined)
     if (found !== undefined) this.#endpoint = endpointOf({ ca: this.#endpoint.ca, ...found })
   }
-}
-
-function either(one: AbortSignal | undefined, other: AbortSignal | undefined): AbortSignal | undefined {
-  return one && other ? AbortSignal.any([one, other]) : (one ?? other)
 }

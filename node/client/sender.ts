@@ -200,7 +200,7 @@ class Connection<O extends object, R> {
 
   /** Later records queue behind the repeated ones, so the order stays. */
   #repeat(lostPeer: ApiEndpoint): void {
-    this.#moving = Promise.all([this.#owner.link.failover?.leave(lostPeer), sleep(repeatPauseMs)])
+    this.#moving = Promise.all([this.#owner.link.failover?.onFailed(lostPeer), sleep(repeatPauseMs)])
     this.#unsent = [...this.#repeatable.values()]
     runTask('send records', this.#sendAll())
   }

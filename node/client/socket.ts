@@ -139,7 +139,8 @@ async function ask(
   const [body, query] = method === 'GET' ? [undefined, queryOf(Object(input))] : [input, '']
   const headers = { authorization: endpoint.authorization, 'user-agent': agent }
   const post = { method: 'POST', headers: { ...headers, 'content-type': 'application/json' } }
-  const end = signal ?? (body === undefined ? AbortSignal.timeout(readMsMax) : undefined)
+  const own = signal ?? (body === undefined ? AbortSignal.timeout(readMsMax) : undefined)
+  const end = own && endpoint.left ? AbortSignal.any([own, endpoint.left]) : (own ?? endpoint.left)
   const options = { ...(body === undefined ? { headers } : post), ...(end && { signal: end }), ca: endpoint.ca }
   // Use `node:http`, because `fetch` gives up after five minutes and some responses take longer.
   // An import of it would also load `fetch`, which slows the start of every command.
@@ -169,13 +170,8 @@ function queryOf(input: object): string {
   return given.length === 0 ? '' : `?${new URLSearchParams(given)}`
 }
 
-/** The socket is destroyed when `left` aborts. `handler` hears of the close only if the socket has opened. */
-export function openChannel(
-  endpoint: ApiEndpoint,
-  path: SocketPath,
-  handler: ChannelHandler,
-  left?: AbortSignal,
-): Promise<Channel> {
+/** `handler` hears of the close only if the socket has opened. */
+export function openChannel(endpoint: ApiEndpoint, path: SocketPath, handler: ChannelHandler): Promise<Channel> {
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(endpoint.url.replace(/^http/, 'ws') + path, {
       headers: { authorization: endpoint.authorization, 'user-agent': agent },
@@ -185,8 +181,8 @@ export function openChannel(
       handshakeTimeout: handshakeMs,
     })
     const destroy = (): void => socket.terminate()
-    left?.addEventListener('abort', destroy)
-    socket.on('close', () => left?.removeEventListener('abort', destroy))
+    endpoint.left?.addEventListener('abort', destroy)
+    socket.on('close', () => endpoint.left?.removeEventListener('abort', destroy))
     socket.on('unexpected-response', (request, response) => {
       refusalOf(endpoint, response)
         .then(reject, reject)

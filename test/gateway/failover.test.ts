@@ -21,11 +21,14 @@ async function proxyOf(use, address) {
     for (const socket of [near, far]) sockets.add(socket.on('error', () => {}).on('close', () => near.destroy()))
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const close = () => {
-    server.close()
+  const cut = () => {
     for (const socket of sockets) socket.destroy()
   }
-  const proxy = { api: `127.0.0.1:${server.address().port}`, isMute: false, close }
+  const close = () => {
+    server.close()
+    cut()
+  }
+  const proxy = { api: `127.0.0.1:${server.address().port}`, isMute: false, cut, close }
   return use(proxy)
 }
 
@@ -115,6 +118,20 @@ test(
     proxies[2].close()
     assert.is(await codeOf(client.queue('jobs').send(2)), 'ApiFailed')
     assert.is(await codeOf(connectPeer({ ...login, token: login.token.slice(1) })), 'InvalidOption')
+  },
+  slow,
+)
+
+test(
+  'a client stays with a healthy peer after a broken connection',
+  async ({ use }) => {
+    const { peers, proxies, client } = await clusterOf(use)
+    const queue = client.queue('jobs')
+    await queue.send(0)
+    const sending = queue.send(1)
+    proxies[0].cut()
+    await sending
+    assert.equal([(await queue.stats()).records, (await client.status()).id], [2, peers[0].id])
   },
   slow,
 )
