@@ -88,11 +88,13 @@ export class Caller implements Permit {
     }
   }
 
-  /** Removes the headers that the caller may not set from each of the objects that has `headers`. */
+  /** Removes the headers that the caller may not set from each of the objects that has `headers`, and its children. */
   restrictHeaders(messages: readonly unknown[]): void {
     if (this.has('administrator')) return
-    for (const message of messages) {
-      const { headers } = fieldsOf(message)
+    const all = [...messages]
+    for (const message of all) {
+      const { headers, children } = fieldsOf(message)
+      if (Array.isArray(children)) for (const child of children) all.push(child)
       if (typeof headers === 'object' && headers !== null)
         Object.assign(fieldsOf(message), { headers: withoutProvenance(fieldsOf(headers)) })
     }

@@ -47,6 +47,18 @@ test('a commit, a schedule and a binding create a queue only with the permission
   }
 })
 
+test('a flow and a job need the permissions for each queue that they touch', async ({ use }) => {
+  const { peer, post } = await start(use, { ann: own }, jobs)
+  const parentOf = (child) => ({ queue: 'ann-jobs', value: '', children: [child] })
+  const commit = async (child) => (await post('ann', 'commit', { send: [parentOf(parentOf(child))] })).status
+  assert.is(await commit({ queue: 'jobs', value: '' }), 403)
+  assert.is(await commit({ queue: 'ann-jobs', value: 'not base64' }), 400)
+  assert.is(await commit({ queue: 'ann-jobs', value: '' }), 200)
+  assert.is((await peer.queue('jobs').stats()).records, 0)
+  for (const path of ['job', 'job/children', 'job/cancel', 'job/retry'])
+    assert.is((await post('ann', `queue/${path}`, { queue: 'jobs', options: {}, id: 'a' })).status, 403, path)
+})
+
 test('the last place of a quota takes one queue, also from one commit or from concurrent requests', async ({ use }) => {
   const { peer, post, listen } = await start(use, { ann: everything })
   await peer.users.setQuota('/', { maxQueues: 1 })
@@ -121,7 +133,7 @@ test("a user's messages lose the headers that the peer trusts, on every way into
   const message = { queue: 'jobs', value: 'MQ==', headers }
   await post('ann', 'records', { topic: 'jobs', value: '1', headers })
   await post('ann', 'queue/send', { ...message, options: {} })
-  await post('ann', 'commit', { send: [message] })
+  await post('ann', 'commit', { send: [message, { ...message, children: [message] }] })
   await post('ann', 'schedule/add', { message, schedule: { delayMs: 1 } })
   await post('ann', 'exchange/publish', { exchange: 'all', value: '1', options: { headers } })
   await post('ann', 'subject/publish', { subject: 'a', value: '1', headers })
@@ -137,7 +149,7 @@ test("a user's messages lose the headers that the peer trusts, on every way into
     break
   }
   const queue = peer.queue('jobs', { codec: 'bytes' })
-  await until(async () => (await queue.browse()).length === 9)
+  await until(async () => (await queue.browse()).length === 11)
   for (const { headers } of await queue.browse()) {
     assert.not.match(JSON.stringify(headers), 'forged')
     assert.is(headers.kept, 'yes')
