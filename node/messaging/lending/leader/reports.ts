@@ -35,7 +35,6 @@ export class Reports {
     await leader.loaded
     while (due.size > 0) {
       const some = due.entries().take(limits.flowReportsAtOnce).toArray()
-      await leader.state.store.saved()
       const send = async ([at, child]: (typeof some)[number]): Promise<void> => {
         await this.#send(at, child)
         leader.act(() => leader.state.finish(at))
@@ -50,7 +49,8 @@ export class Reports {
   }
 
   async #send(at: number, { family, index, queue }: AsChild): Promise<void> {
-    const { endings, host, partition } = this.#leader
+    const { endings, host, partition, state } = this.#leader
+    await state.store.saved()
     const ending = await endings.read(at)
     if (!partition.invariants.check(ending !== undefined, 'flow: an unreported ending stays in the log')) return
     await host.tellFamily(queue, { family, child: { index, ending: ending as string } })
