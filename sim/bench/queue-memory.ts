@@ -1,6 +1,7 @@
 /**
- * Measures the memory of a peer with one very long queue, or with many used, idle queues. A fifth of the long queue's
- * messages are delayed. Usage: `node sim/bench/queue-memory.ts long|many [COUNT]`.
+ * Measures the memory of a peer with one very long queue, with many used, idle queues, with many kept results, or with
+ * many tenants that are at their limits. A fifth of the long queue's messages are delayed.
+ * Usage: `node sim/bench/queue-memory.ts long|many|results|tenants [COUNT]`.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -17,6 +18,7 @@ const { client, pid } = await here.up('peer', ['--no-discovery'])
 const [step, counts] = [10_000, 50]
 /** Idle leaders unload after half a minute, and V8 returns their memory a minute or two later. */
 const [restMs, measureMs] = [180_000, 60_000]
+const settleMs = 30_000
 
 function report(what: string): void {
   const { memoryBytes, peakBytes } = processUse(pid)
@@ -57,6 +59,37 @@ async function measureMany(queues: number): Promise<void> {
   report(`${queues} idle queues, ${percent.toFixed(1)} % of a core, ${readdirSync(`/proc/${pid}/fd`).length} files`)
 }
 
+/** Sends `count` messages with up to `step` in flight. */
+async function sendAll(count: number, send: (number: number) => Promise<unknown>): Promise<void> {
+  for (let sent = 0; sent < count; sent += step)
+    await Promise.all(Array.from({ length: Math.min(step, count - sent) }, (_, i) => send(sent + i)))
+}
+
+async function measureResults(jobs: number): Promise<void> {
+  const queue = client.queue<number>('jobs', { keepResultsMs: 86_400_000 })
+  queue.work(({ value }) => ({ invoice: value }), { concurrency: 1_000 })
+  await sendAll(jobs, (number) => queue.send(number, { jobId: `order-${number}` }))
+  while ((await queue.stats()).records > 0) await sleep(1_000)
+  await sleep(settleMs)
+  report(`${jobs} results, of which the first is ${JSON.stringify(await queue.job('order-0').status())}`)
+}
+
+async function measureTenants(tenants: number): Promise<void> {
+  const queue = client.queue<number>('jobs', { maxRatePerTenant: 1, ratePeriodMs: 3_600_000 })
+  queue.work(() => undefined, { concurrency: 1_000 })
+  await sendAll(2 * tenants, (number) => queue.send(number, { tenant: `customer-${number % tenants}` }))
+  while ((await queue.stats()).records > tenants) await sleep(1_000)
+  await sleep(settleMs)
+  report(`${tenants} tenants at their limit, with ${(await queue.stats()).ready} waiting messages`)
+}
+
+const shapes = {
+  long: () => measureLong(Number(count ?? 5_000_000)),
+  many: () => measureMany(Number(count ?? 3_000)),
+  results: () => measureResults(Number(count ?? 1_000_000)),
+  tenants: () => measureTenants(Number(count ?? 100_000)),
+}
+
 report('empty')
-await (shape === 'long' ? measureLong(Number(count ?? 5_000_000)) : measureMany(Number(count ?? 3_000)))
+await shapes[shape as keyof typeof shapes]()
 process.exit()

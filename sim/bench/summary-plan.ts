@@ -40,6 +40,12 @@ export const sections: readonly Section[] = [
   everyday('everyday-mqtt', 'MQTT clients, one server', 1, 'mosquitto'),
   everyday('everyday-pulsar', 'Pulsar clients, one server', 3, 'pulsar'),
   everyday('everyday-api', 'the JavaScript API, one server', 1, 'jetstream-synced'),
+  {
+    name: 'jobs',
+    heading: 'Workers beside BullMQ',
+    pairs: [...beside('grapevine', 'bullmq'), ...beside('grapevine-embedded', 'bullmq')],
+    rounds: 3,
+  },
   { name: 'amqp', heading: 'RabbitMQ clients', pairs: beside('grapevine-amqp', 'rabbitmq-classic', 'rabbitmq') },
   {
     name: 'quorum',

@@ -9,6 +9,7 @@ import { fanOutComparison, fanOutWorkloads, watchedComparison, watchedWorkload }
 import { groupComparison, groupWorkload } from './group.ts'
 import { idleLinksComparison } from './idle-links.ts'
 import { jmsComparison } from './jms.ts'
+import { jobsComparison } from './jobs.ts'
 import { kafkaComparison, partitionsComparison, shareComparison } from './kafka.ts'
 import {
   busyComparison,
@@ -62,6 +63,7 @@ function all(hops: LatencyWorkload): Comparison<string>[] {
     requestComparison(hops),
     busyComparison(busyWorkload),
     groupComparison(groupWorkload),
+    jobsComparison(),
     sqsComparison(sqsWorkload),
     amqpComparison(amqpWorkload),
     ...quorumWorkloads.map(quorumComparison),
