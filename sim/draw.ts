@@ -16,7 +16,7 @@ import { withZones } from './zones.ts'
 const KiB = 1024
 const secondsUsual = 60
 /** The workloads that use queues, or groups on topics. */
-const lending: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'gateways', 'selectors', 'commits']
+const lending: readonly WorkloadKind[] = ['group', 'queue', 'fifo', 'gateways', 'selectors', 'commits', 'jobs']
 /** The minimum and maximum number of peers, for workloads that do not use the default range. */
 const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   names: [2, 9],
@@ -24,6 +24,7 @@ const peerRanges: Partial<Record<WorkloadKind, [number, number]>> = {
   gateways: [3, 5],
   selectors: [3, 4],
   commits: [3, 4],
+  jobs: [3, 4],
   kafka: [3, 5],
   shares: [3, 5],
   mqtt: [3, 5],

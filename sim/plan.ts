@@ -57,6 +57,7 @@ export const workloadKinds = [
   'metadata',
   'pulsar',
   'shares',
+  'jobs',
 ] as const
 /** One of `workloadKinds`. */
 export type WorkloadKind = (typeof workloadKinds)[number]

@@ -14,14 +14,16 @@ import { type Period, reasonIn, settleMs } from './disturbances.ts'
 import { type Evidence, isHonest } from './judge.ts'
 import { queueLostAt } from './majority.ts'
 
+type Group = Pick<GroupPlan, 'topic' | 'name' | 'leaseMs' | 'visibilityMs'>
+
 export class Exemptions {
   /** The reason why the group may have stopped for good. Without disks, the survivors must go on. */
   readonly loss: string | undefined
   readonly #evidence: Evidence
-  readonly #group: GroupPlan
+  readonly #group: Group
   readonly #periods: Period[]
 
-  constructor(evidence: Evidence, group: GroupPlan) {
+  constructor(evidence: Evidence, group: Group) {
     this.#evidence = evidence
     this.#group = group
     const losses = this.#losses()

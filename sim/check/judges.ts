@@ -12,6 +12,7 @@ import { FeedOrder } from './feed-order.ts'
 import { GatewayOrder } from './gateway-order.ts'
 import { Gateways } from './gateways.ts'
 import { GroupWork } from './group-work.ts'
+import { Jobs } from './jobs.ts'
 import {
   type Evidence,
   isHonest,
@@ -74,6 +75,7 @@ export class Judges {
       ['G7', new GatewayOrder(evidence)],
       ['G7', new Work(evidence)],
       ['G7', new Sharing(evidence)],
+      ['G7', new Jobs(evidence)],
       ['G8', new Repaired(evidence)],
       ['G9', new Ordered(evidence)],
       ['G9', new Named(evidence)],

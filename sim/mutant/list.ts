@@ -2,6 +2,7 @@
 import { confirmationMutants } from './confirmation.ts'
 import { gatewayMutants } from './gateways.ts'
 import { groupMutants } from './group.ts'
+import { jobMutants } from './jobs.ts'
 import { kafkaMutants } from './kafka.ts'
 import { linkMutants } from './link.ts'
 import { metadataMutants } from './metadata.ts'
@@ -29,6 +30,7 @@ export const mutants: readonly Mutant[] = [
   ...gatewayMutants,
   ...kafkaMutants,
   ...sharingMutants,
+  ...jobMutants,
   ...stateMutants,
   ...outdatedMutants,
   ...linkMutants,

@@ -32,6 +32,7 @@ export type RunKind =
   | 'mqtt'
   | 'selectors'
   | 'commits'
+  | 'jobs'
   | 'metadata'
   | 'pulsar'
   | 'links'

@@ -48,6 +48,7 @@ function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual' | 'links'>
   if (isFocus(runKind)) return { ...small, workload: [runKind === 'loan' ? 'queue' : 'group'], focus: runKind }
   if (runKind === 'deletion' || runKind === 'log') return { peers: 3, seconds: 20, workload: [runKind] }
   if (runKind === 'metadata') return { seconds: 20, faults: links, workload: [runKind] }
+  if (runKind === 'jobs') return { peers: 4, seconds: 20, workload: [runKind] }
   if (runKind === 'names') return { ...small, seconds: 20, workload: [runKind] }
   if (['gateways', 'kafka', 'shares', 'sharing', 'mqtt', 'selectors', 'commits', 'pulsar'].includes(runKind))
     return { seconds: 20, workload: [runKind] }

@@ -153,9 +153,10 @@ const draw: Record<WorkloadKind, (drawing: Drawing) => void> = {
   log: ({ seed, peers, safetyMs, plan }) => {
     plan.logs = [drawLog(new Rng(`${seed}/log`), peers, safetyMs)]
   },
-  // The applications of these four workloads run on every peer, and draw their own habits.
+  // The applications of these five workloads run on every peer, and draw their own habits.
   selectors: () => undefined,
   commits: () => undefined,
+  jobs: () => undefined,
   sharing: () => undefined,
   rebalance: () => undefined,
   gateways: ({ seed, names, plan }) => {

@@ -12,6 +12,7 @@ import { runClients } from './gateway/clients.ts'
 import { Consumer } from './group/consumer.ts'
 import { readDead } from './group/dead-letter.ts'
 import { Store } from './group/store.ts'
+import { runJobs } from './job/jobs.ts'
 import { KafkaClients } from './kafka/clients.ts'
 import { takePart } from './log/member.ts'
 import { runOperator } from './log/operator.ts'
@@ -105,6 +106,7 @@ export class Workload {
     if (peer instanceof SimPeer && kinds.includes('metadata'))
       background(new MetadataService(this.#stage, this.#plan, peer).run())
     if (kinds.includes('commits')) runCommits(application())
+    if (kinds.includes('jobs')) runJobs(application(), this.#plan, this.#stage.history)
     if (kinds.includes('sharing')) background(runSharing(application(), this.#plan))
     if (peer instanceof SimPeer && gateways !== undefined)
       background(runClients(this.#stage, this.#plan, gateways, peer))

@@ -21,6 +21,7 @@ testSeeds(test.release, {
   selectors: [1, 2],
   commits: [1, 2],
   sharing: [1, 2],
+  jobs: [1, 2],
 })
 testPlan(
   test.release,

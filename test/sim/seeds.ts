@@ -9,7 +9,7 @@ export const patient = { deadlineMs: 120_000 }
 
 /** For each kind of plan: the first seed, and the seed after the last. */
 type Seeds = Record<
-  'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka' | 'mqtt' | 'selectors' | 'commits' | 'sharing',
+  'allFaults' | 'focus' | 'deletions' | 'gateways' | 'kafka' | 'mqtt' | 'selectors' | 'commits' | 'sharing' | 'jobs',
   [from: number, to: number]
 >
 
@@ -55,6 +55,8 @@ export function testSeeds(test: Suite, seeds: Partial<Seeds>): void {
   for (const kind of ['selectors', 'commits', 'sharing'] as const)
     for (const seed of each(seeds[kind]))
       testPlan(test, `${kind}, seed ${seed}`, planOf(seed, { seconds: 20, workload: [kind] }))
+  for (const seed of each(seeds.jobs))
+    testPlan(test, `jobs, seed ${seed}`, planOf(seed, { peers: 4, seconds: 20, workload: ['jobs'] }))
   for (const seed of each(seeds.kafka))
     testPlan(test, `Kafka, seed ${seed}`, planOf(seed, { seconds: 20, workload: ['kafka'] }))
 }

@@ -14,6 +14,7 @@ testSeeds(test, {
   selectors: [2, 4],
   commits: [2, 4],
   sharing: [2, 7],
+  jobs: [2, 7],
 })
 
 testRegressions(test, { isSoak: true })

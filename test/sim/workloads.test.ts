@@ -25,6 +25,7 @@ const runs: [WorkloadKind[], Record<string, number>][] = [
   [['gateways'], { [messages]: 20 }],
   [['selectors'], { [messages]: 40 }],
   [['commits'], { [messages]: 40, 'whole commits survive': 40 }],
+  [['jobs'], { 'confirmed jobs and their results survive': 40, 'parents follow their children': 3 }],
   [['kafka'], { [appends]: 50 }],
   [['shares'], { [appends]: 50, 'share groups deliver each record': 50 }],
   [['mqtt'], { 'confirmed MQTT messages survive': 20 }],

@@ -135,12 +135,12 @@ export function groupOf({ topic, name }: Pick<GroupPlan, 'topic' | 'name'>): str
   return `${topic}/${name}`
 }
 
-export function isQueue({ visibilityMs }: GroupPlan): boolean {
+export function isQueue({ visibilityMs }: Pick<GroupPlan, 'visibilityMs'>): boolean {
   return visibilityMs !== undefined
 }
 
 /** Returns the name of the queue, or of the group's hidden queue. */
-export function queueNameOf(plan: GroupPlan): string {
+export function queueNameOf(plan: Pick<GroupPlan, 'topic' | 'name' | 'visibilityMs'>): string {
   return isQueue(plan) ? plan.topic : `$groups.${plan.topic}.${plan.name}`
 }
 

@@ -1,4 +1,4 @@
-/** What the applications of the `selectors`, `commits` and `sharing` workloads share. They end with their peer. */
+/** The applications of the `selectors`, `commits`, `sharing` and `jobs` workloads. They end with their peer. */
 
 import { type ConsumeOptions, isError, type Peer, type Queue, type QueueRecord } from '../../../node/index.ts'
 import { background } from '../../background.ts'
@@ -59,6 +59,10 @@ export class Application {
     return this.#stage.world.sleep(ms)
   }
 
+  trace(text: string): void {
+    this.#stage.world.trace.text(text)
+  }
+
   queue(name: string): Queue<number> {
     return this.peer.queue<number>(name, { maxReceives: 0, visibilityMs: 8_000 })
   }
@@ -109,6 +113,6 @@ export class Application {
     const receipt = await this.attempt(() => this.queue(queueOf(order)).send(order.id, options))
     if (receipt !== undefined) order.confirmedAt = this.now
     order.copies = receipt?.copies ?? 0
-    this.#stage.world.trace.text(`${order.id} ${receipt !== undefined}`)
+    this.trace(`${order.id} ${receipt !== undefined}`)
   }
 }

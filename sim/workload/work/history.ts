@@ -1,5 +1,6 @@
 /** The history of the `selectors`, `commits` and `sharing` workloads. */
 import type { LogPlace } from '../../../node/index.ts'
+import { JobHistory } from '../job/history.ts'
 
 export interface Order {
   readonly id: number
@@ -65,6 +66,7 @@ class SharingHistory {
 
 export class WorkHistory {
   readonly sharing = new SharingHistory()
+  readonly jobs = new JobHistory()
   readonly orders: Order[] = []
   readonly commits: CommitAttempt[] = []
   /** The safety violations that the applications have noticed themselves. */
