@@ -70,6 +70,18 @@ for (const rule of ['maxRate', 'maxRatePerTenant'])
     slow,
   )
 
+for (const restarts of [false, true])
+  test(`${restarts ? 'a new' : 'the'} leader keeps the rate although its clock has jumped`, () =>
+    simulate({ peers: 1 }, async (world) => {
+      const [peer] = world.peers
+      const poll = async (waitMs) => (await peer.queue('jobs').receive({ max: 10, waitMs })).length
+      await sendAll(peer.queue('jobs', { maxRate: 5, ratePeriodMs: 10_000, keepInFlight: true }), 'a', 20)
+      assert.is(await poll(500), 5)
+      await peer.setClock(30_000)
+      if (restarts) await peer.restart()
+      assert.equal([await poll(5_000), await poll(10_000)], [0, 5])
+    }))
+
 test('polls, selectors and runs of a FIFO group obey the limits, and a change frees the messages', () =>
   simulate({ peers: 1 }, async (world) => {
     const queue = world.peers[0].queue('jobs', { fifo: true, maxInFlightPerTenant: 2 })

@@ -5,8 +5,8 @@
 import { limits } from '../../../base/limits.ts'
 import { peerOf } from '../../log/consensus/replica-id.ts'
 import { noRules, type Rules } from '../rules.ts'
-import { skewOf } from '../sender-clock.ts'
 import type { QueueLeader } from './leader.ts'
+import { Stopwatch } from './stopwatch.ts'
 
 const periodMsDefault = 1_000
 
@@ -14,8 +14,9 @@ export class Throttle {
   /** Whether any limit or pause is in force. */
   isActive = false
   readonly #leader: QueueLeader
+  readonly #stopwatch: Stopwatch
   #rules: Rules = noRules
-  /** The deliveries of the last period are those from `#first` on. Their times are on the monotonic clock. */
+  /** The deliveries of the last period are those from `#first` on. Their times are on the stopwatch. */
   #recent: { readonly at: number; readonly tenant: string | undefined }[] = []
   #first = 0
   readonly #byTenant = new Map<string, number>()
@@ -29,11 +30,13 @@ export class Throttle {
     const { logs, state } = leader
     const { rated } = state.facts
     this.#leader = leader
+    this.#stopwatch = new Stopwatch(logs.steady, () => leader.isCurrent)
     state.index.isHeldBack = (tenant) => this.isActive && this.#isAtLimit(tenant)
     if (rated === undefined) return
-    const now = logs.clock.now()
-    const agoMs = Math.max(0, now - rated.at - skewOf(rated.at, now, logs.topics.behindMs(rated.by)))
-    this.#inherited = { at: logs.steady.now() - agoMs, count: rated.count }
+    // Either clock may have been set since, and waiting too long is better than exceeding the rate.
+    const doubtMs = limits.clockAheadMsMax + Math.max(0, logs.topics.behindMs(rated.by))
+    const agoMs = Math.max(0, logs.clock.now() - rated.at - doubtMs)
+    this.#inherited = { at: this.#stopwatch.read() - agoMs, count: rated.count }
   }
 
   /** How many more messages may be lent now. */
@@ -50,10 +53,10 @@ export class Throttle {
 
   /** The time until a limit next eases by itself. */
   get waitMs(): number {
-    const { steadyNow, state } = this.#leader
+    const { state } = this.#leader
     if (!this.isActive || state.index.counts.ready === 0) return Number.POSITIVE_INFINITY
     const oldestAt = (this.#inherited ?? this.#recent[this.#first])?.at ?? Number.POSITIVE_INFINITY
-    return this.#pauseMs > 0 ? this.#pauseMs : oldestAt + this.#periodMs - steadyNow
+    return this.#pauseMs > 0 ? this.#pauseMs : oldestAt + this.#periodMs - this.#stopwatch.read()
   }
 
   admits(offset: number): boolean {
@@ -65,10 +68,12 @@ export class Throttle {
   onLent(offset: number): void {
     const { maxRate, maxRatePerTenant } = this.#rules
     if ((maxRate ?? maxRatePerTenant) === undefined) return
-    const { state, steadyNow, now, logs } = this.#leader
+    const { state, now, logs } = this.#leader
     const tenant = state.index.tenantOf(offset)
     if ((maxRate ?? tenant) === undefined) return
-    this.#recent.push({ at: steadyNow, tenant })
+    const at = this.#stopwatch.read()
+    this.#stopwatch.watchUntil(at + this.#periodMs)
+    this.#recent.push({ at, tenant })
     if (tenant !== undefined) this.#byTenant.set(tenant, (this.#byTenant.get(tenant) ?? 0) + 1)
     state.learn({ rated: { at: now, by: peerOf(logs.me), count: this.#count } })
   }
@@ -80,17 +85,15 @@ export class Throttle {
 
   /** Call this when the leader has read the time and the rules. */
   look(): void {
-    const { rules, state, steadyNow } = this.#leader
+    const { rules, state } = this.#leader
     const before = this.#rules
     this.#rules = rules
     this.isActive = (rules.maxInFlight ?? rules.maxRate) !== undefined || this.limitsTenants || this.#pauseMs > 0
     const isSame =
       before.maxInFlightPerTenant === rules.maxInFlightPerTenant && before.maxRatePerTenant === rules.maxRatePerTenant
-    const since = steadyNow - this.#periodMs
-    const isInheritanceOver = this.#inherited !== undefined && this.#inherited.at <= since
-    if (isInheritanceOver) this.#inherited = undefined
-    if (isInheritanceOver || !isSame) state.index.release()
-    if (this.#recent.length > 0) this.#forgetUntil(since)
+    if (!isSame) state.index.release()
+    if (this.#inherited !== undefined) this.#ageInherited(this.#inherited.at + this.#periodMs)
+    if (this.#recent.length > 0) this.#forgetUntil(this.#stopwatch.read() - this.#periodMs)
   }
 
   get #periodMs(): number {
@@ -110,6 +113,13 @@ export class Throttle {
     const { maxInFlightPerTenant = Number.POSITIVE_INFINITY, maxRatePerTenant = Number.POSITIVE_INFINITY } = this.#rules
     const recent = (this.#byTenant.get(tenant) ?? 0) + (this.#inherited?.count ?? 0)
     return this.#leader.state.index.lentOf(tenant) >= maxInFlightPerTenant || recent >= maxRatePerTenant
+  }
+
+  #ageInherited(endsAt: number): void {
+    this.#stopwatch.watchUntil(endsAt)
+    if (this.#stopwatch.read() < endsAt) return
+    this.#inherited = undefined
+    this.#leader.state.index.release()
   }
 
   #forgetUntil(time: number): void {
