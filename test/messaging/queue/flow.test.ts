@@ -1,7 +1,8 @@
 /** A parent is delivered after its children, with their results, whatever happens to the peers in between. */
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
-import { FinalError } from '../../../node/index.ts'
+import { FinalError, GrapevineError } from '../../../node/index.ts'
+import { Effects } from '../../../node/messaging/commit/effects.ts'
 import { simulate } from '../../../sim/index.ts'
 import { suite } from '../../helper/suite.ts'
 
@@ -163,6 +164,23 @@ test('a flow that could never end is refused', () =>
     ]
     for (const [message, text] of refused) assert.match(await a.commit({ send: [message] }).catch(String), text)
     assert.match(await a.schedules.add(sumOf([1]), { delayMs: 1 }).catch(String), 'cannot be scheduled')
+  }))
+
+test('a commit that is finished late sends the remaining children of a parent that has failed meanwhile', ({ use }) =>
+  started(async (world, a) => {
+    const { topic } = Effects.prototype
+    let isRefusing = true
+    use(() => Object.assign(Effects.prototype, { topic }))
+    Effects.prototype.topic = function (name) {
+      if (!isRefusing || name !== 'late') return topic.call(this, name)
+      return { publishMany: () => Promise.reject(new GrapevineError('NoMajority', 'the queue has no leader', {})) }
+    }
+    const children = ['squares', 'late'].map((queue) => ({ queue, value: 1 }))
+    await a.commit({ send: [sumOf([], { children })] })
+    await (await take(a.queue('squares'))).reject()
+    await world.until(async () => (await a.queue('sums').job('sum').status()).endedAt !== undefined)
+    isRefusing = false
+    assert.ok(await take(a.queue('late'), 120_000))
   }))
 
 test.run()

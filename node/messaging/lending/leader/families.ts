@@ -90,7 +90,8 @@ export class Families {
       // A leader that has been replaced must not answer.
       state.store.onChanged()
       const family = this.#families.get(token)
-      if (family === undefined || child === undefined) return family?.parent !== undefined
+      // A failed parent still needs the children that its commit has yet to send, because it may be retried.
+      if (family === undefined || child === undefined) return family !== undefined
       const { index, ending } = child
       // A child that has completed after a retry counts, unless its parent has begun with the failure.
       const mayReplace = family.problems.has(index) && !this.#hasBegun(family) && problemIn(ending) === undefined
