@@ -1,6 +1,6 @@
 /** Finds what is wrong with the way in which one job has ended, and with what it has read of its children. */
 import type { ChildJob } from '../../node/index.ts'
-import { hasEnded, type JobRun, type SentJob } from '../workload/job/history.ts'
+import { hasEnded, isInFlow, type JobRun, type SentJob } from '../workload/job/history.ts'
 
 type Ending = Omit<ChildJob, 'index'>
 
@@ -11,7 +11,9 @@ export function endingOf({ readings }: SentJob): Ending | undefined {
 /** A job stays known once it was confirmed or seen, and the first ending that anyone has read is final. */
 export function wrongReadingsOf(job: SentJob): string[] {
   const { id, readings, runs, confirmedAt = Number.POSITIVE_INFINITY } = job
-  const knownAt = Math.min(confirmedAt, ...[...runs, ...readings.filter(({ status }) => status)].map(({ at }) => at))
+  const sightings = [...runs, ...readings.filter(({ status }) => status)].map(({ at }) => at)
+  // A commit is not isolated, so the jobs of a confirmed flow can appear later.
+  const knownAt = isInFlow(job) ? Math.min(...sightings) : Math.min(confirmedAt, ...sightings)
   const lost = readings.find(({ askedAt, status }) => status === undefined && askedAt > knownAt)
   if (lost !== undefined) return [`job ${id} was stored, but unknown at ${Math.round(lost.at)} ms`]
   const first = readings.find(({ status }) => hasEnded(status))

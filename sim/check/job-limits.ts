@@ -75,12 +75,21 @@ export class JobLimits {
     const { askedAt, endedAt = never } = run
     const end = Math.min(endedAt, job.cancelAt ?? never)
     if (end < never && this.#disturbances.isCalm(askedAt, end)) return end
-    const leaseEnd = Math.min(end, askedAt + visibilityMs * driftFactor)
+    const jumps = this.#clockJumps().filter((at) => at >= askedAt)
+    const leaseEnd = Math.min(end, askedAt + visibilityMs * driftFactor, ...jumps)
     // A new leader reads the end of a lease on its own clock.
     const changedAt = Math.min(...this.#termsOf(job.queue).filter((at) => at >= askedAt))
     const peers = this.#evidence.plan.peers.map(({ name }) => name)
     const earliestEnd = askedAt + visibilityMs * driftFactor - clockSpread(this.#evidence, peers, leaseEnd)
     return Math.min(leaseEnd, Math.max(changedAt, earliestEnd))
+  }
+
+  /** A lease ends early if the leader's clock is set forward. */
+  #clockJumps(): number[] {
+    return this.#evidence.history.faults.flatMap(({ event, at, endedAt = never }) => {
+      if (!('skewMs' in event)) return []
+      return event.skewMs > 0 ? at : endedAt
+    })
   }
 
   /** Returns the times at which the queue got a leader. */

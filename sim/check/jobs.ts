@@ -3,6 +3,7 @@ import { schedulesTopic } from '../../node/base/wire/topic.ts'
 import { markOf } from '../disks/history.ts'
 import {
   changingSchedule,
+  isInFlow,
   isSettled,
   jobQueueNames,
   type SentJob,
@@ -13,7 +14,7 @@ import { finalFrom } from '../workload/job/jobs.ts'
 import { type Coverage, tally } from './coverage.ts'
 import { lossOf } from './durability.ts'
 import { Exemptions } from './exemptions.ts'
-import { wrongEndingsOf, wrongParentRunsOf, wrongReadingsOf } from './job-endings.ts'
+import { endingOf, wrongEndingsOf, wrongParentRunsOf, wrongReadingsOf } from './job-endings.ts'
 import { JobLimits } from './job-limits.ts'
 import { type Evidence, type Judge, some, type Violation } from './judge.ts'
 
@@ -94,9 +95,17 @@ export class Jobs implements Judge {
       .find(Boolean)
   }
 
-  /** A flow stays partial if its record in the journal was destroyed. */
-  #whyTorn({ root }: SentJob): string | undefined {
-    const isFlow = this.#evidence.history.work.jobs.sent[root]?.children.length !== 0
-    return isFlow ? lossOf(this.#evidence, markOf(journal, root)) : undefined
+  /** Children are stored after their parent, and only while the queue still has the parent. */
+  #whyTorn(job: SentJob): string | undefined {
+    const { id, root, runs, readings } = job
+    if (!isInFlow(job)) return undefined
+    const wasSeen = runs.length > 0 || readings.some(({ status }) => status !== undefined)
+    if (!wasSeen && this.#hasCancelledAncestor(id)) return 'the parent was cancelled before the child was stored'
+    return lossOf(this.#evidence, markOf(journal, root))
+  }
+
+  #hasCancelledAncestor(id: number): boolean {
+    const parent = this.#evidence.history.work.jobs.sent.find(({ children }) => children.some((each) => each.id === id))
+    return parent !== undefined && (endingOf(parent)?.state === 'cancelled' || this.#hasCancelledAncestor(parent.id))
   }
 }

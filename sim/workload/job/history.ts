@@ -76,6 +76,10 @@ export class JobHistory {
 /** The definition of this schedule changes. All peers give the other schedules the same definition. */
 export const changingSchedule = 'changing'
 
+export function isInFlow({ id, root, children }: SentJob): boolean {
+  return root !== id || children.length > 0
+}
+
 export function hasEnded(status: JobStatus | undefined): status is JobStatus {
   return status?.state === 'completed' || status?.state === 'failed' || status?.state === 'cancelled'
 }

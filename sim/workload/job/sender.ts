@@ -13,10 +13,12 @@ export async function sendJob(app: Application): Promise<void> {
   const isFlow = random.chance(0.15)
   const job = drawJob(app, isFlow ? levelsMax : 1, undefined)
   const members = membersOf(job)
-  if (await send(app, job)) for (const member of members) member.confirmedAt = app.now
+  const sendAll = async (): Promise<void> => {
+    if (await send(app, job)) for (const member of members) member.confirmedAt ??= app.now
+  }
+  await sendAll()
   await app.sleep(random.pick([1, 300, 5_000]))
-  // The first send may have stored the parent, and have yet to store the children.
-  if (random.chance(0.3) && (await send(app, job))) job.confirmedAt ??= app.now
+  if (random.chance(0.3)) await sendAll()
   if (random.chance(0.15)) await cancel(app, random.pick(members))
 }
 
