@@ -5,12 +5,17 @@ import { isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { TopicName } from '../base/types.ts'
 import type { JobCalls } from '../messaging/job/handle.ts'
+import type { JobAnswer } from '../messaging/lending/calls.ts'
 import { isPeerGone } from './link.ts'
 import type { RemoteOwner } from './owner.ts'
+import type { SettingsSender } from './settings-sender.ts'
 import { connectionClosed } from './socket.ts'
 
-export function remoteJobs(owner: RemoteOwner, queue: TopicName): JobCalls {
+/** `settings` gives the peer the settings of the application's queue object, as each other call does. */
+export function remoteJobs(owner: RemoteOwner, queue: TopicName, settings: SettingsSender): JobCalls {
   const ref = { queue, options: {} }
+  const status = (id: string, waitMs: number, signal?: AbortSignal): Promise<JobAnswer> =>
+    settings.send((options) => owner.ask('POST /v1/queue/job', { queue, options, id, waitMs }, signal))
   const { link } = owner
   const poll: JobCalls['poll'] = async (id, waitMs, given) => {
     const stop = new AbortController()
@@ -18,7 +23,7 @@ export function remoteJobs(owner: RemoteOwner, queue: TopicName): JobCalls {
     const waiting = owner.adopt({ close: () => stop.abort(connectionClosed()) })
     try {
       for (let tries = 0; ; tries++) {
-        const answer = await owner.ask('POST /v1/queue/job', { ...ref, id, waitMs }, signal).catch(async (error) => {
+        const answer = await status(id, waitMs, signal).catch(async (error) => {
           signal.throwIfAborted()
           if (isError(error, 'NoMajority')) await sleep(limits.logTickMs)
           else if (isPeerGone(error)) await link.wait(waiting, error, tries, signal)
@@ -35,10 +40,13 @@ export function remoteJobs(owner: RemoteOwner, queue: TopicName): JobCalls {
     }
   }
   return {
-    status: (id, waitMs) => owner.ask('POST /v1/queue/job', { ...ref, id, waitMs }),
+    status,
     poll,
     children: (id, from) => owner.ask('POST /v1/queue/job/children', { ...ref, id, from }),
-    cancel: async (id) => (await owner.askOpen('POST /v1/queue/job/cancel', { ...ref, id })).isCancelled,
+    async cancel(id) {
+      const asking = settings.send((options) => owner.askOpen('POST /v1/queue/job/cancel', { queue, options, id }))
+      return (await asking).isCancelled
+    },
     retry: async (id) => (await owner.askOpen('POST /v1/queue/job/retry', { ...ref, id })).isRetried,
   }
 }

@@ -225,7 +225,7 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
   }
 
   get jobs(): JobCalls {
-    return remoteJobs(this.#parts.owner, this.name)
+    return remoteJobs(this.#parts.owner, this.name, this.#settings)
   }
 
   browse(options: BrowseOptions = {}): Promise<Message<T>[]> {

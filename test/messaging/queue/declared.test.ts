@@ -30,6 +30,14 @@ for (const [kind, open] of Object.entries(kinds)) {
     assert.equal(await Promise.all(['sent', 'parent', 'due'].map((id) => queue.job(id).result())), [2001, 3002, 2003])
   })
 
+  test(`${kind}: the first call about a job gives its queue the declared settings`, async ({ use }) => {
+    const peer = await open(use)
+    await peer.commit({ send: [years.message({ at: 0 }, { jobId: 'a' })] })
+    assert.ok(await years.on(peer).job('a').cancel())
+    assert.match(await years.on(peer).job('a').result().catch(String), 'was cancelled')
+    assert.match(await peer.queue('other', { keepResultsMs: 1 }).job('a').result().catch(String), 'does not know')
+  })
+
   test(`${kind}: an invalid value is refused, or fails at once if another sender has stored it`, async ({ use }) => {
     const peer = await open(use)
     const queue = years.on(peer)
