@@ -68,7 +68,7 @@ async function execute(
   }
   const reporting = withOverrides<WorkRecord<Uint8Array>>(record, {
     visibilityMs: leaseMs,
-    ack: () => report(record.ack(), 'acknowledged'),
+    complete: () => report(record.ack(), 'acknowledged'),
     // A consumer that stops has not judged the record, so the record comes again at once.
     nack: (options) =>
       ran === undefined || ran.isUnread

@@ -9,7 +9,7 @@ import { type Fields, RemoteMessage } from './message.ts'
 import { runTask } from './tasks.ts'
 
 export type Settlement =
-  | { type: 'ack'; result?: unknown }
+  | { type: 'ack'; result?: unknown; mayWait?: true }
   | ({ type: 'nack' } & NackOptions)
   | ({ type: 'reject' } & RejectOptions)
   | { type: 'extend'; ms: number; progress?: unknown }
@@ -52,6 +52,10 @@ export class RemoteRecord<T> extends RemoteMessage<T> implements BrokerRecord<T>
     this.keepsResults = keepsResults
     this.#group = group
     this.#send = send
+  }
+
+  complete(options?: { result?: unknown }): Promise<void> {
+    return this.#settle({ type: 'ack', result: options?.result, mayWait: true })
   }
 
   async nack(options: NackOptions = {}): Promise<void> {

@@ -29,6 +29,7 @@ export class Settlements {
   #ids = 0
   #taken: number[] = []
   #acks = new Map<number, Pending>()
+  #mayAcksWait: true | undefined
   #turn: NodeJS.Immediate | undefined
 
   constructor(send: (message: object) => void) {
@@ -51,6 +52,7 @@ export class Settlements {
     if (settlement.type === 'ack' && settlement.result === undefined && !isAlone) {
       // Send a repeated acknowledgement in a separate message, so that the peer can reject it on its own.
       if (this.#acks.has(number) || this.#acks.size === limits.groupConcurrencyMax) this.flush()
+      if (this.#acks.size === 0 || !settlement.mayWait) this.#mayAcksWait = settlement.mayWait
       this.#acks.set(number, pending)
       this.#turn ??= setImmediate(() => this.flush())
     } else {
@@ -69,7 +71,7 @@ export class Settlements {
     this.#tellTaken()
     if (acks.size === 0) return
     this.#acks = new Map()
-    this.#send({ type: 'acks', id: this.#add(acks), ranges: rangesOf([...acks.keys()]) })
+    this.#send({ type: 'acks', id: this.#add(acks), ranges: rangesOf([...acks.keys()]), mayWait: this.#mayAcksWait })
   }
 
   onDone(id: number): void {

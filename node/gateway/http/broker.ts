@@ -64,11 +64,8 @@ export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
   /** Whether the record is of an `exclusive` or `failover` group on a topic. */
   readonly isOrdered?: boolean
   readonly keepsResults?: boolean | undefined
-  /**
-   * Like `ack`, for callers that do not wait for the result. A busy peer may delay the acknowledgement in order to
-   * replicate many acknowledgements at once. This method exists only if the peer runs in this process.
-   */
-  ackPatiently?(): Promise<void>
+  /** See `WorkRecord.complete`. */
+  complete?(options?: { result?: unknown }): Promise<void>
   /** Requeues a record that no application has seen. The delivery does not count as an attempt. */
   returnUnused(): void
 }

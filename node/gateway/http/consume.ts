@@ -279,7 +279,7 @@ class ConsumerSession {
    * Acknowledges ranges of records. Replies with one `unacked` message for each record whose acknowledgement failed,
    * and then with a single `done` message that covers all other records.
    */
-  async #ackAll({ id, ranges }: AcksMessage): Promise<void> {
+  async #ackAll({ id, ranges, mayWait }: AcksMessage): Promise<void> {
     const count = ranges.reduce((sum, [from, to]) => sum + 1 + to - from, 0)
     this.#settlingCount += count
     // Group the records by the promise that `ack()` returns. Acknowledgements that are written together share a
@@ -293,7 +293,7 @@ class ConsumerSession {
           continue
         }
         held.taken = true
-        const write = held.record.ack()
+        const write = ack(held.record, mayWait)
         const others = writes.get(write)
         if (others === undefined) writes.set(write, [number])
         else others.push(number)
@@ -320,7 +320,7 @@ class ConsumerSession {
   async #apply(held: HeldRecord, message: SettleMessage): Promise<void> {
     held.taken = true
     if (message.type === 'take') this.#onTaken([message.number])
-    else if (message.type === 'ack') await held.record.ack({ result: message.result })
+    else if (message.type === 'ack') await ack(held.record, message.mayWait, { result: message.result })
     else if (message.type === 'reject') await held.record.reject({ reason: message.reason })
     else if (message.type === 'extend') await this.#extend(held, message.ms, message.progress)
     else {
@@ -439,4 +439,8 @@ class ConsumerSession {
   readonly #returnTried = (record: BrokerRecord): void => {
     record.nack().catch(this.#broker.reporting('return a record'))
   }
+}
+
+function ack(record: BrokerRecord, mayWait: boolean | undefined, options?: { result: unknown }): Promise<void> {
+  return mayWait && record.complete !== undefined ? record.complete(options) : record.ack(options)
 }

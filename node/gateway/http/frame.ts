@@ -113,6 +113,9 @@ const deliveryNumbers = z.array(whole).max(limits.groupConcurrencyMax)
 const deliveryRanges = z
   .array(z.tuple([whole, whole]).refine(([from, to]) => from <= to))
   .refine((ranges) => ranges.reduce((sum, [from, to]) => sum + 1 + to - from, 0) <= limits.groupConcurrencyMax)
+/** Lets the acknowledgement wait for the queue's next write. */
+const mayWait = z.boolean().optional()
+
 /**
  * The messages from a consumer to the peer. If a message has an `id`, the peer's answer has the same `id`.
  * - `taken` lists the records that the client has passed to the application.
@@ -123,8 +126,8 @@ export const consumerMessage = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('taken'), numbers: deliveryNumbers }),
   z.strictObject({ type: z.literal('take'), id: whole, number: whole }),
   z.strictObject({ type: z.literal('ask') }),
-  z.strictObject({ type: z.literal('ack'), id: whole, number: whole, result: z.unknown().optional() }),
-  z.strictObject({ type: z.literal('acks'), id: whole, ranges: deliveryRanges }),
+  z.strictObject({ type: z.literal('ack'), id: whole, number: whole, result: z.unknown().optional(), mayWait }),
+  z.strictObject({ type: z.literal('acks'), id: whole, ranges: deliveryRanges, mayWait }),
   z.strictObject({
     type: z.literal('nack'),
     id: whole,

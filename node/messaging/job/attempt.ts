@@ -18,6 +18,11 @@ type Shown = 'id' | 'value' | 'key' | 'headers' | 'time' | 'attempt' | 'fencingT
 export interface WorkRecord<T> extends Pick<QueueRecord<T>, Shown | 'ack' | 'nack' | 'reject' | 'extend'> {
   readonly visibilityMs?: number | undefined
   readonly keepsResults?: boolean | undefined
+  /**
+   * Like `ack`, but the write may wait for the queue's next one, which saves a third of a busy queue's writes. Rejects
+   * with `LeaseLost` only if this peer already knows of the loss.
+   */
+  complete?: QueueRecord<T>['ack'] | undefined
 }
 
 /** Its time must be monotonic. */
@@ -110,15 +115,16 @@ export class Attempt<T> {
   /** Another attempt would return the same value, so a result that cannot be kept is a final error. */
   #completion(result: unknown): () => Promise<void> {
     const record = this.#record
-    if (result === undefined) return () => record.ack()
+    const complete = (options?: { result: unknown }) => record.complete?.(options) ?? record.ack(options)
+    if (result === undefined) return complete
     const isRead = (record.keepsResults && this.#isNamed) || record.headers[flowHeaders.parent] !== undefined
-    if (!isRead) return () => record.ack()
+    if (!isRead) return complete
     try {
       boundedJsonOf('result', result)
     } catch (error) {
       throw new FinalError(reasonOf(error), { cause: error })
     }
-    return () => record.ack({ result })
+    return () => complete({ result })
   }
 
   #fail(error: unknown): Promise<void> {

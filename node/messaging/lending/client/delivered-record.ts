@@ -207,6 +207,10 @@ export class DeliveredRecord<T> extends OpenedRecord implements QueueRecord<T> {
     return this.#settlement.ackPatiently()
   }
 
+  complete(options?: { result?: unknown }): Promise<void> {
+    return this.#settlement.ack(options, this.isHeld())
+  }
+
   nack(options?: NackOptions): Promise<void> {
     return this.#settlement.nack(options)
   }

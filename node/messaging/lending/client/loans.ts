@@ -104,7 +104,8 @@ export class Loans implements RecordHandler<Loan> {
   ack(loan: Loan, isPatient = false, result?: string): Promise<void> {
     if (!isPatient || loan.isSettled) return this.#settleOnce(loan, 'ack', 0, result)
     loan.isSettled = true
-    const act: Act = { verb: 'ack', offset: loan.index, count: 1, token: loan.term, ms: 0, evenIfReturned: false }
+    const { index: offset, term: token } = loan
+    const act: Act = { verb: 'ack', offset, count: 1, token, ms: 0, evenIfReturned: false, text: result }
     const settling = this.#queue.settler.settlePatiently(act)
     this.#free(loan)
     return settling
