@@ -1,5 +1,5 @@
 /** Workers beside BullMQ's. One program has the senders and the workers, and each sender awaits each confirmation. */
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connectPeer, createPeer, type Peer } from '../../../node/index.ts'
 import { until } from '../../real/chaos/until.ts'
@@ -94,7 +94,9 @@ async function rateOf(jobs: Jobs, shape: Shape, prefix: string): Promise<number>
 }
 
 async function connected({ ports, folder }: Servers): Promise<Jobs> {
-  const token = readFileSync(join(folder, 'peer-0', 'token'), 'utf8')
+  const path = join(folder, 'peer-0', 'token')
+  await until(() => existsSync(path), patienceMs, 'the peer writes its token')
+  const token = readFileSync(path, 'utf8')
   return jobsOf(await connectPeer({ api: `127.0.0.1:${ports[0]}`, token }))
 }
 
