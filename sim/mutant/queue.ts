@@ -58,8 +58,8 @@ export const queueMutants: Mutant[] = [
   {
     name: 'lengthen-no-loan',
     file: 'node/messaging/lending/leader/loans.ts',
-    find: 'until: this.#leader.now + ms }',
-    replace: 'until: note.until }',
+    find: 'until: this.#leader.now + ms, remarks }',
+    replace: 'until: note.until, remarks }',
     breaks: 'G7',
     workload: 'queue',
     why: 'what a consumer needs longer for is handed out to another',
@@ -112,8 +112,8 @@ export const queueMutants: Mutant[] = [
   {
     name: 'fail-in-silence',
     file: 'node/messaging/request/responder.ts',
-    find: "{ outcome: 'failed', reason: reasonOf(error) }",
-    replace: "{ outcome: 'failed', reason: '' }",
+    find: "{ outcome: 'failed', reason: reasonOf(error),",
+    replace: "{ outcome: 'failed', reason: '',",
     breaks: 'G7',
     workload: 'request',
     why: 'an asker is not told what its handler threw',
