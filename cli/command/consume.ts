@@ -39,9 +39,9 @@ async function groupOf(
   await findsOthers(opened, stop)
   warnOfLog(opened.peer, topic, 'log consume', options.namespace).catch(tellIfUnexpected)
   const group = opened.peer.topic<Uint8Array>(topic, { codec: 'bytes' }).group(options.group, groupOptionsOf(options))
-  const { leaseMs } = (await group.status()).settings
+  await group.status()
   tellSkipped(group).catch(tellIfUnexpected)
-  return { group, leaseMs }
+  return group
 }
 
 /** Ends when the peer closes. */

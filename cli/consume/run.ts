@@ -4,6 +4,7 @@ import { isBrokenPipe, note, stdoutClosed, tell } from '../output.ts'
 import { assertRunnable } from '../process/runnable.ts'
 import { stopSignal } from '../process/stop.ts'
 import type { Template } from '../sub/template.ts'
+import { execute, type Workable } from './execute.ts'
 import { handle, type Outcome, type ReceivedRecord } from './handle.ts'
 import { handleAll } from './handle-all.ts'
 import { IdleTimer } from './idle-timer.ts'
@@ -16,12 +17,9 @@ export interface ConsumerArguments extends PlaceOptions {
   idle?: number
 }
 
-export interface OpenedGroup {
-  group: {
-    consume(options: { concurrency: number; signal: AbortSignal }): AsyncIterable<ReceivedRecord>
-    drain(): Promise<void>
-  }
-  leaseMs: number
+export interface OpenedGroup extends Workable {
+  consume(options: { concurrency: number; signal: AbortSignal }): AsyncIterable<ReceivedRecord>
+  drain(): Promise<void>
 }
 
 /** The default without `--exec`. Printing is fast, so records have to be prefetched. */
@@ -43,15 +41,20 @@ export async function runConsumer(
   const settled = () => tally.acknowledged + tally.refused
   let isRead = true
   try {
-    const { group, leaseMs } = await open(opened, signal)
-    const records = group.consume({ concurrency: Math.min(concurrency, count), signal })
+    const group = await open(opened, signal)
+    const { exec: command, json } = options
+    const onOutcome = (outcome: Outcome): void => void tally[outcome]++
     note(name === undefined ? `waiting for messages from ${what}` : `waiting for records of ${what} in group ${name}`)
     idleTimer.begin()
-    const act = (record: ReceivedRecord) =>
-      idleTimer.while(async () => {
-        tally[await handle(record, { ...options, group: name, leaseMs })]++
-      })
-    await handleAll(records, act, { failed, isEnough: (running) => settled() + running >= count })
+    if (command === undefined) {
+      const records = group.consume({ concurrency: Math.min(concurrency, count), signal })
+      const act = (record: ReceivedRecord) => idleTimer.while(() => handle(record, options).then(onOutcome))
+      await handleAll(records, act, { failed, isEnough: (running) => settled() + running >= count })
+    } else {
+      const executing = { command, group: name, concurrency, json, signal, idleTimer, onOutcome }
+      // A record that has lost its lease does not count, so another may be needed.
+      for (let goesOn = true; goesOn && settled() < count; ) goesOn = await execute(group, count - settled(), executing)
+    }
     await group.drain()
   } catch (error) {
     if (!isBrokenPipe(error)) throw error

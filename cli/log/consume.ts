@@ -26,6 +26,6 @@ export async function consume(name: string, given: string | undefined, options: 
   await runConsumer({ what: `log ${name}`, group }, options, async (opened, stop) => {
     // A temporary peer first has to learn of the log from another peer.
     await findsOthers(opened, stop)
-    return { group: opened.peer.log<Uint8Array>(name, { codec: 'bytes' }).group(group, asked), leaseMs }
+    return opened.peer.log<Uint8Array>(name, { codec: 'bytes' }).group(group, asked)
   })
 }

@@ -8,14 +8,15 @@ export async function consume(
   name: string,
   options: ConsumerArguments & QueueCommandOptions & { where?: string },
 ): Promise<void> {
-  await runConsumer({ what: `queue ${name}` }, options, async (opened, stop) => {
+  await runConsumer({ what: `queue ${name}` }, options, async (opened, stop): Promise<OpenedGroup> => {
     // Another peer may know the settings of the queue.
     await findsOthers(opened, stop)
     const queue = await openQueue(opened.peer, name, options)
-    const group: OpenedGroup['group'] = {
+    await queue.stats()
+    return {
+      work: (handler, asked) => queue.work(handler, { ...asked, where: options.where }),
       consume: (asked) => queue.consume({ ...asked, where: options.where }),
       drain: () => queue.drain(),
     }
-    return { group, leaseMs: (await queue.stats()).settings.visibilityMs }
   })
 }

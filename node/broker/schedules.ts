@@ -165,8 +165,7 @@ export class Scheduler {
     const seat = { id: this.#options.parts.queues.logs.nextSeat() }
     for await (const record of queue.consume({ concurrency: limits.scheduleConcurrency }, seat))
       this.#onDue(record)
-        .catch((error) => (isPermanent(error) ? this.#end(record) : Promise.reject(error)))
-        .catch(() => record.nack({ delayMs: limits.scheduleRetryMs }))
+        .catch((error) => (isPermanent(error) ? this.#end(record) : record.nack({ delayMs: limits.scheduleRetryMs })))
         .catch(this.#options.parts.clock.tasks.reporting('settle a schedule', brokerErrors))
   }
 

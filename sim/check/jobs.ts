@@ -1,5 +1,4 @@
 /** Checks G7 for jobs, flows, limits and named schedules. See docs/internals/simulator.md, "Workloads". */
-import { schedulesTopic } from '../../node/base/wire/topic.ts'
 import { markOf } from '../disks/history.ts'
 import {
   changingSchedule,
@@ -89,7 +88,7 @@ export class Jobs implements Judge {
   #excuse(): string | undefined {
     const { plan, history } = this.#evidence
     if (!plan.workload.kinds.includes('jobs')) return undefined
-    return [...jobQueueNames, tickQueue, schedulesTopic]
+    return [...jobQueueNames, tickQueue, '$schedules']
       .map((topic) => new Exemptions(this.#evidence, { topic, name: '', leaseMs: visibilityMs, visibilityMs }))
       .map((exemptions) => exemptions.between(0, history.now))
       .find(Boolean)

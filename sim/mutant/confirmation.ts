@@ -28,7 +28,7 @@ export const commitWithoutAMajority: Mutant = {
   why: 'a leader commits a batch that only its own disk has',
 }
 
-/** A commit also waits for its queues. That hides `confirmWithoutWaiting`, because the journal's copies arrive meanwhile. */
+/** A commit also waits for its queues. That hides `confirmWithoutWaiting`, since the journal is copied meanwhile. */
 export const confirmACommitAtOnce: Mutant = {
   name: 'confirm-a-commit-at-once',
   file: 'node/messaging/commit/commits.ts',

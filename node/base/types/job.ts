@@ -14,12 +14,16 @@ export interface WorkOptions {
   where?: string | undefined
   /** Called when a handler has failed, and when the outcome of a job could not be reported. */
   onError?: ((error: unknown, job: Job<unknown>) => void) | undefined
+  /** Called after each attempt, once its outcome is stored. With an `error`, it was not, and the job may come again. */
+  onSettled?: ((job: Job<unknown>, error?: unknown) => void) | undefined
 }
 
 /** One attempt at a message, as a handler sees it. */
 export interface Job<T> {
   /** The `jobId` of the send, or else the id of the record. */
   readonly id: string
+  /** The queue, topic or log that the message is from. */
+  readonly topic: string
   readonly value: T
   readonly key: string | undefined
   readonly headers: Headers

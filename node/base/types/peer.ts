@@ -152,8 +152,8 @@ export interface BackupInfo {
 /** The options of `peer.drain()`. */
 export interface DrainOptions {
   /**
-   * The time limit for draining, in ms. Running handlers get all but the last three seconds, and at least five. Default:
-   * 8,000, because a stopping container is killed after 10 seconds.
+   * The time limit for draining, in ms. Running handlers get all but the last three seconds, and at least five.
+   * Default: 8,000, because a stopping container is killed after 10 seconds.
    */
   timeoutMs?: number
 }

@@ -98,7 +98,7 @@ export interface QueueRules {
   backoffMaxMs?: number | undefined
   /** If true, the queue accepts messages but delivers none. Consumers stay, and can settle the messages they have. */
   paused?: boolean | undefined
-  /** How long the queue keeps the result or failure of a message that has a `jobId`, in ms. By default, it keeps none. */
+  /** How long the queue keeps the result or failure of a message that has a `jobId`, in ms. Default: not at all. */
   keepResultsMs?: number | undefined
   /** The oldest results go early when they keep more than this many bytes of the queue on disk. Default: 1 GiB. */
   keepResultsBytes?: number | undefined
@@ -267,8 +267,8 @@ export interface Queue<T, R = unknown> {
   consume(options?: ConsumeOptions): AsyncIterable<QueueRecord<T>>
   /**
    * Runs `handler` for each message, until you drain the worker or the peer. The worker renews the visibility timeout
-   * while a handler runs. A thrown error makes the message come again after a back-off, and `FinalError` makes it a dead
-   * letter at once. Throws `InvalidOption`.
+   * while a handler runs. A thrown error makes the message come again after a back-off, and `FinalError` makes it a
+   * dead letter at once. Throws `InvalidOption`.
    */
   work(handler: Handler<T, R>, options?: WorkOptions): Worker
   /** Gives access to the job that was sent with this `jobId`. Throws `InvalidOption`. */

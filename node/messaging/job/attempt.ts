@@ -13,7 +13,7 @@ import { reasonOf } from '../../base/wire/reason.ts'
 import { boundedJsonOf } from '../lending/remarks.ts'
 import { childrenOf, type JobCalls } from './handle.ts'
 
-type Shown = 'id' | 'value' | 'key' | 'headers' | 'time' | 'attempt' | 'fencingToken'
+type Shown = 'id' | 'topic' | 'value' | 'key' | 'headers' | 'time' | 'attempt' | 'fencingToken'
 
 export interface WorkRecord<T> extends Pick<QueueRecord<T>, Shown | 'ack' | 'nack' | 'reject' | 'extend'> {
   readonly visibilityMs?: number | undefined
@@ -28,7 +28,7 @@ export interface WorkRecord<T> extends Pick<QueueRecord<T>, Shown | 'ack' | 'nac
 /** Its time must be monotonic. */
 export type WorkClock = Pick<Timers, 'now' | 'after'>
 
-export interface AttemptParts<T> extends Pick<WorkOptions, 'timeoutMs' | 'backoffMs' | 'onError'> {
+export interface AttemptParts<T> extends Pick<WorkOptions, 'timeoutMs' | 'backoffMs' | 'onError' | 'onSettled'> {
   readonly handler: Handler<T>
   readonly clock: WorkClock
   /** Only a queue has these. */
@@ -72,8 +72,8 @@ export class Attempt<T> {
     return children
   }
 
-  /** Calls `onFreed` when the next handler may start. Resolves when the outcome is reported, and never rejects. */
-  async run(onFreed?: () => void): Promise<void> {
+  /** Calls `onFreed` when the next handler may start. Resolves when the outcome is reported. */
+  async run(onFreed: () => void): Promise<void> {
     const { handler, clock, timeoutMs } = this.#parts
     const timeout =
       timeoutMs === undefined ? undefined : clock.after(timeoutMs, () => this.abandon(timedOut(timeoutMs)))
@@ -93,8 +93,14 @@ export class Attempt<T> {
     this.#renewal?.cancel()
     this.#lapse?.cancel()
     const reporting = Promise.all([this.#progress && this.#extend(), report()])
-    onFreed?.()
-    await reporting.catch((error) => this.#tell(error))
+    onFreed()
+    try {
+      await reporting
+    } catch (error) {
+      this.#tell(error)
+      return this.#parts.onSettled?.(this.#job, error)
+    }
+    this.#parts.onSettled?.(this.#job)
   }
 
   /** Fails the attempt without waiting for its handler. */
@@ -194,6 +200,10 @@ class RunningJob<T> implements Job<T> {
 
   get id(): string {
     return this.headers[sendHeaders.job] ?? this.#record.id
+  }
+
+  get topic(): string {
+    return this.#record.topic
   }
 
   get key(): string | undefined {

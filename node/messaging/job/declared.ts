@@ -1,4 +1,4 @@
-/** Implements `defineQueue()` on the public interfaces, so that it works with every kind of peer. It loads no validator. */
+/** Implements `defineQueue()` on the public interfaces, so that it works with every kind of peer. */
 import { optionError } from '../../base/errors.ts'
 import { FinalError } from '../../base/job-errors.ts'
 import { withOverrides } from '../../base/overrides.ts'

@@ -17,6 +17,11 @@ export interface WorkSource<T> extends Pick<AttemptParts<T>, 'jobs'> {
 const timerMsMax = 2 ** 31 - 1
 const timeout = z.number().min(0).max(timerMsMax).optional().describe('takes milliseconds from 0 to 24 days')
 const drainShape = z.strictObject({ timeoutMs: timeout })
+const callback = <F>() =>
+  z
+    .custom<F>((given) => typeof given === 'function')
+    .optional()
+    .describe('takes a function')
 const workShape = z.strictObject({
   concurrency: z
     .int()
@@ -32,10 +37,8 @@ const workShape = z.strictObject({
     .optional()
     .describe('takes milliseconds from 0 to 12 hours'),
   where: z.string().optional().describe('takes a selector'),
-  onError: z
-    .custom<WorkOptions['onError']>((given) => typeof given === 'function')
-    .optional()
-    .describe('takes a function'),
+  onError: callback<WorkOptions['onError']>(),
+  onSettled: callback<WorkOptions['onSettled']>(),
 })
 
 export class RunningWorker<T> implements Worker {
@@ -45,6 +48,7 @@ export class RunningWorker<T> implements Worker {
   /** The attempts whose outcomes are not reported yet. */
   readonly #attempts = new Set<Attempt<T>>()
   readonly #changes = new Wakeup()
+  readonly #failures: unknown[] = []
   #running = 0
 
   /** Throws `InvalidOption`. */
@@ -83,6 +87,7 @@ export class RunningWorker<T> implements Worker {
     } finally {
       while (this.#attempts.size > 0) await this.#changes.next()
     }
+    if (this.#failures.length > 0) throw this.#failures[0]
   }
 
   #start(record: WorkRecord<T>): void {
@@ -93,7 +98,12 @@ export class RunningWorker<T> implements Worker {
     }
     this.#attempts.add(attempt)
     this.#running++
-    attempt.run(this.#onFreed).then(onReported, onReported)
+    // Only the application's `onSettled` can fail the attempt.
+    attempt.run(this.#onFreed).then(onReported, (error) => {
+      this.#failures.push(error)
+      this.#stop.abort()
+      onReported()
+    })
   }
 
   readonly #onFreed = (): void => {

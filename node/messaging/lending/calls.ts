@@ -102,8 +102,8 @@ export interface Taken extends Messages {
 }
 
 /**
- * `unused` returns a message without counting the attempt, and `pause` also stops all deliveries. `finish` acknowledges a
- * message whoever has it, for a commit that has already happened.
+ * `unused` returns a message without counting the attempt, and `pause` also stops all deliveries. `finish` acknowledges
+ * a message whoever has it, for a commit that has already happened.
  */
 export type Verb = 'ack' | 'nack' | 'extend' | 'unused' | 'pause' | 'rejected' | 'undecodable' | 'finish'
 /** Applies to `count` consecutive messages. */

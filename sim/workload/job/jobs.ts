@@ -1,5 +1,4 @@
 /** The `jobs` workload: every peer sends jobs, runs workers, reads how the jobs end, and adds the same schedules. */
-import { scheduleHeaders } from '../../../node/base/message/headers.ts'
 import { FinalError, type Job, type Schedule } from '../../../node/index.ts'
 import { background } from '../../background.ts'
 import type { History } from '../../history.ts'
@@ -119,7 +118,7 @@ async function addSchedules(app: Application, { safetyMs }: Plan): Promise<void>
 
 function receiveTicks(app: Application): Promise<void> {
   return app.consume(tickQueue, { concurrency: 10 }, (record) => {
-    const { name = '', [scheduleHeaders.id]: schedule = '', [scheduleHeaders.occurrence]: number } = record.headers
+    const { name = '', 'grapevine-schedule': schedule = '', 'grapevine-occurrence': number } = record.headers
     app.history.jobs.ticks.push({ name, schedule, occurrence: Number(number), record: record.id, at: app.now })
     return app.attempt(() => record.ack())
   })

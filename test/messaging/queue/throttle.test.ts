@@ -103,4 +103,16 @@ test('a pause that a consumer has asked for outlasts a restart', () =>
     assert.is((await peer.queue('jobs').receive({ waitMs: 6_000 }))[0].attempt, 1)
   }))
 
+test('extending a lapsed lease exceeds no limit', () =>
+  simulate({ peers: 1 }, async (world) => {
+    const queue = world.peers[0].queue('jobs', { maxInFlight: 1, visibilityMs: 1_000, strictPriority: true })
+    await queue.send('slow')
+    const [slow] = await queue.receive({ waitMs: 5_000 })
+    await world.sleep(2_000)
+    await queue.send('urgent', { priority: 9 })
+    assert.is((await queue.receive({ waitMs: 5_000 }))[0].value, 'urgent')
+    assert.is(await slow.extend(5_000).catch(({ code }) => code), 'LeaseLost')
+    assert.is((await queue.stats()).inFlight, 1)
+  }))
+
 test.run()

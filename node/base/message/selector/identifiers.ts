@@ -1,4 +1,4 @@
-/** Finds the value that a name in a selector stands for: a JMS header field, a job id, or else an application property. */
+/** Finds the value that a name in a selector stands for: a JMS field, the job id, or an application property. */
 import type { Headers } from '../../types.ts'
 import type { Work } from '../../wire/work.ts'
 import { sendHeaders } from '../headers.ts'

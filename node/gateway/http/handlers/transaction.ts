@@ -2,12 +2,12 @@
 
 import { limits } from '../../../base/limits.ts'
 import type { AddressedMessage } from '../../../base/types.ts'
-import { checkOptions } from '../../../base/validate.ts'
 import { blockHeaderOf, checkBlock } from '../../../base/wire/block.ts'
 import { reasonOf } from '../../../base/wire/reason.ts'
 import { messageJson, type transactionApi } from '../api/transaction.ts'
 import type { ApiBroker } from '../broker.ts'
 import { badRequest } from '../failures.ts'
+import { checkShape } from '../frame.ts'
 import type { Body, Handlers } from '../route.ts'
 
 export function transactionHandlers(broker: ApiBroker): Handlers<typeof transactionApi> {
@@ -49,6 +49,6 @@ function blockOf({ block: text, producer, epoch }: Body<'POST /v1/producer/appen
 
 function messageOf(json: Body<'POST /v1/schedule/add'>['message'], depth = 1): AddressedMessage {
   if (depth > limits.flowDepthMax) throw badRequest(`a flow may have ${limits.flowDepthMax} levels`)
-  const children = json.children?.map((child) => messageOf(checkOptions(messageJson, child), depth + 1))
+  const children = json.children?.map((child) => messageOf(checkShape(child, messageJson), depth + 1))
   return { ...json, children, value: Buffer.from(json.value, 'base64'), codec: 'bytes' }
 }

@@ -110,6 +110,8 @@ export class Loans {
     if (note.commit !== undefined) return verb === 'extend' ? undefined : 'settled'
     if (standing === 'dying') return note.state === verb ? undefined : 'expired'
     if (note.state === 'returned' && !evenIfReturned) return 'settled'
+    // Other messages may have taken the place of one whose lease has lapsed.
+    if (verb === 'extend' && standing !== 'lent' && !this.#leader.throttle.admits(offset)) return 'expired'
     if (verb === 'ack') this.finish(offset, text === undefined ? completed : { state: 'completed', result: text })
     else if (verb === 'unused' || verb === 'pause') this.unlend(offset)
     else if (verb === 'extend') this.#extend(offset, note, ms, text)
