@@ -93,8 +93,8 @@ export class Families {
       // A failed parent still needs the children that its commit has yet to send, because it may be retried.
       if (family === undefined || child === undefined) return family !== undefined
       const { index, ending } = child
-      // A child that has completed after a retry counts, unless its parent has begun with the failure.
-      const mayReplace = family.problems.has(index) && !this.#hasBegun(family) && problemIn(ending) === undefined
+      // The outcome of a retried child counts, unless its parent has begun with the failure.
+      const mayReplace = family.problems.has(index) && !this.#hasBegun(family)
       if (index < (family.parent?.count ?? limits.flowChildrenMax) && (mayReplace || !family.endings.has(index))) {
         const at = endings.write(ending, { [jobEndHeader]: `${childWord} ${token} ${index}` })
         if (at === undefined) refuse('moved')
@@ -114,8 +114,10 @@ export class Families {
       this.#changed.delete(family)
       if (!parent?.isWaiting || state.index.standingOf(parent.offset) !== 'delayed') continue
       const isLost = parent.isRetried && endings.size === 0
-      const [failed] = parent.onChildFailure === 'fail' ? problems : []
-      if (!isLost && failed === undefined && endings.size < parent.count) continue
+      const open = parent.onChildFailure === 'fail' ? [...problems] : []
+      // A retried parent waits for the retries of the children that had failed before.
+      const failed = open.find(([index]) => (endings.get(index)?.at ?? 0) > parent.offset)
+      if (!isLost && failed === undefined && endings.size - open.length < parent.count) continue
       parent.isWaiting = false
       if (isLost) loans.fail(parent.offset, "the queue does not have the results of the job's children")
       else if (failed !== undefined) loans.fail(parent.offset, `child ${failed[0]} ${failed[1]}`)
