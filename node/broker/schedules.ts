@@ -124,9 +124,10 @@ export class Scheduler {
   }
 
   /** Resolves with false if there is no such schedule. Rejects with `RegistryFull` or `InvalidOption`. */
-  async cancel(idOrName: string): Promise<boolean> {
+  async cancel(idOrName: string, user: string | undefined): Promise<boolean> {
     const named: Scheduled[] = []
     for await (const each of this.list()) {
+      if (user !== undefined && each.user !== user) continue
       if (each.id === idOrName) return this.#cancel(each)
       if (each.schedule.name === idOrName) named.push(each)
     }

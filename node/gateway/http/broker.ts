@@ -185,6 +185,8 @@ export interface ApiBroker {
   readonly pushes: Pick<QueuePushes, 'status' | 'stop'>
   /** The schedule ends when `user` may no longer send the message. */
   addSchedule(message: AddressedMessage, schedule: Schedule, user: string | undefined): Promise<string>
+  /** With a `user`, only that user's schedules count. */
+  cancelSchedule(idOrName: string, user: string | undefined): Promise<boolean>
   isQueue(topic: TopicName): boolean
   /** Applies a queue's default delay and time to live to the records. Changes nothing if the topic is not a queue. */
   withRules(topic: TopicName, records: Outgoing<Uint8Array>[]): Outgoing<Uint8Array>[]
@@ -243,6 +245,7 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
       stop: (name) => peer.queue(name).stopPush(),
     },
     addSchedule: (...given) => (peer.schedules as { add: ApiBroker['addSchedule'] }).add(...given),
+    cancelSchedule: (...given) => (peer.schedules as { cancel: ApiBroker['cancelSchedule'] }).cancel(...given),
     isQueue: (on) => local.broker?.catalog.has(on) ?? true,
     withRules: (on, records) => local.broker?.intake.withRules(on, records) ?? records,
     roomCheckOf: (on) => {

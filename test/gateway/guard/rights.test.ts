@@ -59,6 +59,13 @@ test('a flow and a job need the permissions for each queue that they touch', asy
     assert.is((await post('ann', `queue/${path}`, { queue: 'jobs', options: {}, id: 'a' })).status, 403, path)
 })
 
+test('a user can cancel only their own schedules', async ({ use }) => {
+  const { post } = await start(use, { ann: everything, bob: everything }, jobs)
+  await post('ann', 'schedule/add', { message: { queue: 'jobs', value: '' }, schedule: { name: 'a', delayMs: 1e9 } })
+  assert.is((await post('bob', 'schedule/cancel', { id: 'a' })).status, 403)
+  assert.match((await post('ann', 'schedule/cancel', { id: 'a' })).text, 'true')
+})
+
 test('the last place of a quota takes one queue, also from one commit or from concurrent requests', async ({ use }) => {
   const { peer, post, listen } = await start(use, { ann: everything })
   await peer.users.setQuota('/', { maxQueues: 1 })

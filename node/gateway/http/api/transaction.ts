@@ -125,8 +125,9 @@ export const transactionApi = {
     answers: answer<{ id: string }>('{ id }'),
   },
   'POST /v1/schedule/cancel': {
-    summary: 'Cancels the schedule with this id or name. `isCancelled` is false if there is no such schedule.',
-    needs: 'administrator',
+    summary:
+      'Cancels the schedule with this id or name. Only an administrator can cancel the schedules of others. `isCancelled` is false if there is no such schedule.',
+    needs: 'login',
     body: z.strictObject({ id: z.string() }),
     answers: answer<{ isCancelled: boolean }>('{ isCancelled }'),
   },

@@ -29,7 +29,13 @@ export function transactionHandlers(broker: ApiBroker): Handlers<typeof transact
       const user = apiCaller.has('administrator') ? undefined : apiCaller.account?.name
       return { id: await broker.addSchedule(messageOf(body.message), body.schedule, user) }
     },
-    'POST /v1/schedule/cancel': async ({ body }) => ({ isCancelled: await peer.schedules.cancel(body.id) }),
+    'POST /v1/schedule/cancel': async ({ body, request: { apiCaller } }) => {
+      const user = apiCaller.has('administrator') ? undefined : apiCaller.account?.name
+      if (user === undefined) apiCaller.check('administrator')
+      const isCancelled = await broker.cancelSchedule(body.id, user)
+      if (!isCancelled) apiCaller.check('administrator')
+      return { isCancelled }
+    },
   }
 }
 
