@@ -10,7 +10,7 @@ const endlessCommands = new Set(['sub', 'consume', 'respond', 'read'])
 
 /** These commands, and their subcommands, take names of topics, queues, exchanges, logs or transactions. */
 const namespacedCommands = new Set(
-  'pub sub consume request respond topic topics group groups queue exchange log transaction schema'.split(' '),
+  'pub sub consume request respond topic topics group groups queue job exchange log transaction schema'.split(' '),
 )
 /** A file of RabbitMQ definitions names its vhosts itself. */
 const definitionCommands = new Set(['import', 'export'])

@@ -20,6 +20,7 @@ interface SendArguments extends QueueCommandOptions, SourceOptions {
 }
 
 export async function send(name: string, values: string[], options: SendArguments): Promise<void> {
+  if (options.jobId !== undefined && values.length > 1) throw oneJobOnly()
   const stop = stopSignal()
   const window = new SendWindow()
   const source = await sourceOf(values, options, AbortSignal.any([stop, window.failed]))

@@ -51,6 +51,7 @@ export async function show(name: string, options: PlaceOptions): Promise<void> {
       ['in flight', String(stats.inFlight)],
       ['delayed', String(stats.delayed)],
       ['dead', String(stats.dead)],
+      ...(stats.pausedUntil ? [['paused by a worker until', new Date(stats.pausedUntil).toISOString()]] : []),
       ...(oldestAgeMs === undefined ? [] : [['oldest', durationText(oldestAgeMs)]]),
       ...consumers.map((each) => ['consumer', consumerText(each, peerText({ id: each.peer }))]),
       ...pushRows(push),

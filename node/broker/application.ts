@@ -45,7 +45,7 @@ export class Application {
         for await (const each of scheduler.list()) if (found.push(summaryOf(each)) === limits.schedulesListedMax) break
         return found.sort((a, b) => a.nextAt - b.nextAt)
       },
-      cancel: (id) => scheduler.cancel(id),
+      cancel: (id, user?: string) => scheduler.cancel(id, user),
     }
   }
 
@@ -115,14 +115,14 @@ export class Application {
 }
 
 function sendOf(message: AddressedMessage, flowHeaders?: Headers): TransactionSend {
-  const { queue, exchange, route = '', subject, priority, stickyGroup, expiresMs, dedupId, jobId } = message
+  const { queue, exchange, route = '', subject, priority, stickyGroup, tenant, expiresMs, dedupId, jobId } = message
   const envelope = {
     exchange,
     routes: subject === undefined ? [queue ?? route] : [],
     subject: subject === undefined ? undefined : { name: subject },
     headers: {
       ...headersToResend(message.headers ?? {}, priority),
-      ...headersOf({ priority, stickyGroup, jobId }, 0),
+      ...headersOf({ priority, stickyGroup, tenant, jobId }, 0),
       ...flowHeaders,
     },
     key: message.groupId,

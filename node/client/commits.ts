@@ -1,4 +1,5 @@
 /** Implements `peer.commit` and `peer.schedules` over the local API. */
+
 import { GrapevineError, isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import { checkSchedule, checkWork } from '../base/message/addressed.ts'
@@ -6,6 +7,7 @@ import type { AddressedMessage, CommitWork, Schedules } from '../base/types.ts'
 import type { Input } from '../gateway/http/api/api.ts'
 import { codecOf } from '../messaging/topic/codec.ts'
 import type { RemoteOwner } from './owner.ts'
+import { wasNotSent } from './socket.ts'
 
 export async function remoteCommit(owner: RemoteOwner, work: CommitWork): Promise<void> {
   owner.assertConnected()
@@ -14,7 +16,7 @@ export async function remoteCommit(owner: RemoteOwner, work: CommitWork): Promis
   try {
     await owner.track(owner.link.ask('POST /v1/commit', body))
   } catch (error) {
-    if (!isError(error, 'ApiFailed') || error.data.status !== 0) throw error
+    if (!isError(error, 'ApiFailed') || error.data.status !== 0 || wasNotSent(error)) throw error
     const sentence = 'the peer did not answer the commit: either all or none of the transaction takes effect'
     throw new GrapevineError('CommitUnknown', sentence, { id: '' }, error)
   }

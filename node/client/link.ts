@@ -23,6 +23,7 @@ import {
   connectionClosed,
   isClosedHere,
   openChannel,
+  wasNotSent,
 } from './socket.ts'
 import { runTask } from './tasks.ts'
 
@@ -138,8 +139,7 @@ export class Link {
         if (isError(error, 'ApiFailed') && error.data.status === 0) runTask('find the peer', this.#locatePeer())
         if (!isPeerGone(error) || isClosedHere(error) || triesLeft === 0) throw error
         const hasPeer = await failover?.onFailed(endpoint)
-        const wasNotSent = Object(error.cause).syscall === 'connect'
-        if (!hasPeer || !(wasNotSent || repeatable.test(route))) throw error
+        if (!hasPeer || !(wasNotSent(error) || repeatable.test(route))) throw error
       }
     }
   }

@@ -5,7 +5,7 @@ import { PassThrough, type Readable } from 'node:stream'
 import { json, text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import WebSocket from 'ws'
-import { GrapevineError } from '../base/errors.ts'
+import { GrapevineError, isError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { PeerStatus } from '../base/types.ts'
 import { version } from '../base/version.ts'
@@ -42,6 +42,11 @@ export function connectionClosed(): GrapevineError<'PeerClosed'> {
 /** Whether the error says that this client has closed, and not that its peer has. */
 export function isClosedHere(error: unknown): boolean {
   return error instanceof ClosedHere
+}
+
+/** Whether the request cannot have reached a peer. */
+export function wasNotSent(error: unknown): boolean {
+  return isError(error, 'ApiFailed') && Object(error.cause).syscall === 'connect'
 }
 
 function connectFailure({ url }: ApiEndpoint, error: unknown): GrapevineError<'ApiFailed'> {

@@ -117,6 +117,7 @@ test(
     assert.is(await late.queue('jobs').purge(), 2)
     proxies[2].close()
     assert.is(await codeOf(client.queue('jobs').send(2)), 'ApiFailed')
+    assert.is(await codeOf(client.commit({ send: [{ queue: 'jobs', value: 3 }] })), 'ApiFailed')
     assert.is(await codeOf(connectPeer({ ...login, token: login.token.slice(1) })), 'InvalidOption')
   },
   slow,

@@ -12,11 +12,12 @@ export const messageShape = z.strictObject({
   exchange: text,
   route: text,
   subject: text,
-  value: z.unknown(),
+  value: z.unknown().describe('takes the value of the message'),
   codec: z.enum(['json', 'text', 'bytes']).optional().describe('takes one of json, text, bytes'),
   headers: z.custom<Headers>().optional(),
   groupId: id,
   stickyGroup: id,
+  tenant: id,
   priority: z
     .int()
     .min(0)

@@ -36,6 +36,7 @@ export interface AddressedMessage {
   groupId?: string | undefined
   stickyGroup?: string | undefined
   priority?: number | undefined
+  tenant?: string | undefined
   expiresMs?: number | undefined
   dedupId?: string | undefined
   jobId?: string | undefined

@@ -51,7 +51,7 @@ export type Handler<T, R = unknown> = (job: Job<T>) => R | Promise<R>
 export interface Worker extends AsyncDisposable {
   /**
    * Resolves when the worker has stopped and its jobs have ended. Rejects if it cannot consume, for example with
-   * `TopicDeleted`. Like any unhandled rejection, that ends the process unless you catch it.
+   * `TopicDeleted`, and if `onError` or `onSettled` throws. Like any unhandled rejection, that ends the process.
    */
   readonly ended: Promise<void>
   /**

@@ -228,6 +228,8 @@ export interface QueueStats {
   delayed: number
   /** The number of messages in the dead-letter queue. */
   dead: number
+  /** The end of a pause that a consumer has asked for, in ms since 1970. `configure({ paused: false })` ends it. */
+  pausedUntil?: number
 }
 
 /** A queue in a list. */

@@ -71,7 +71,11 @@ function bodyOf({ codec = 'json', value }: Defined): Buffer {
 
 function definedOf({ namespace, envelope, schedule, body }: Scheduled & { body: Uint8Array }): Defined {
   const { exchange, subject, routes, key: groupId, expiresMs } = envelope
-  const { [sendHeaders.priority]: priority, [sendHeaders.group]: stickyGroup } = envelope.headers
+  const {
+    [sendHeaders.priority]: priority,
+    [sendHeaders.group]: stickyGroup,
+    [sendHeaders.tenant]: tenant,
+  } = envelope.headers
   const headers = Object.entries(envelope.headers).filter(([name]) => !name.startsWith(ownPrefix))
   const [route] = routes
   const to = subject ? { subject: subject.name } : exchange ? { exchange, route: route || undefined } : { queue: route }
@@ -84,7 +88,7 @@ function definedOf({ namespace, envelope, schedule, body }: Scheduled & { body: 
     ...encodedOf(Buffer.from(body)),
     ...(headers.length > 0 && { headers: Object.fromEntries(headers) }),
     priority: priority === undefined ? envelope.rank || undefined : Number(priority),
-    ...{ groupId, stickyGroup, expiresMs },
+    ...{ groupId, stickyGroup, tenant, expiresMs },
   }
 }
 

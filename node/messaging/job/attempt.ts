@@ -1,6 +1,6 @@
 /** Runs a handler for one delivery: keeps the lease meanwhile, and then reports the outcome. */
 
-import { isError } from '../../base/errors.ts'
+import { GrapevineError, isError } from '../../base/errors.ts'
 import { FinalError, RetryAfter } from '../../base/job-errors.ts'
 import { limits } from '../../base/limits.ts'
 import { asParent } from '../../base/message/flow.ts'
@@ -72,20 +72,21 @@ export class Attempt<T> {
     return children
   }
 
-  /** Calls `onFreed` when the next handler may start. Resolves when the outcome is reported. */
+  /** Calls `onFreed` when the next handler may start. Rejects only with an error of `onError` or `onSettled`. */
   async run(onFreed: () => void): Promise<void> {
-    const { handler, clock, timeoutMs } = this.#parts
+    const { handler, clock, timeoutMs, onError, onSettled } = this.#parts
     const timeout =
       timeoutMs === undefined ? undefined : clock.after(timeoutMs, () => this.abandon(timedOut(timeoutMs)))
     const handle = async (): Promise<unknown> => handler(this.#job)
     this.#renewSoon()
     handle().then(this.#done.resolve, this.#done.reject)
     let report: () => Promise<void>
+    let failure: { error: unknown } | undefined
     try {
       const result = await this.#done.promise
       report = this.#completion(result)
     } catch (error) {
-      this.#tell(error)
+      failure = { error }
       report = () => this.#fail(error)
     }
     this.#isOver = true
@@ -94,13 +95,15 @@ export class Attempt<T> {
     this.#lapse?.cancel()
     const reporting = Promise.all([this.#progress && this.#extend(), report()])
     onFreed()
+    const outcome = Promise.allSettled([reporting])
     try {
-      await reporting
-    } catch (error) {
-      this.#tell(error)
-      return this.#parts.onSettled?.(this.#job, error)
+      if (failure !== undefined) onError?.(failure.error, this.#job)
+    } finally {
+      const [settled] = await outcome
+      const error = settled.status === 'rejected' ? settled.reason : undefined
+      if (error !== undefined) onError?.(error, this.#job)
+      onSettled?.(this.#job, error)
     }
-    this.#parts.onSettled?.(this.#job)
   }
 
   /** Fails the attempt without waiting for its handler. */
@@ -137,8 +140,8 @@ export class Attempt<T> {
     const reason = reasonOf(error)
     const { backoffMs = limits.workerBackoffMs } = this.#parts
     if (error instanceof FinalError) return this.#record.reject({ reason })
-    if (!(error instanceof RetryAfter)) return this.#record.nack({ reason, backoffMs })
     // The time often comes from a third party's header, so it can be anything.
+    if (!(error instanceof RetryAfter && error.ms >= 0)) return this.#record.nack({ reason, backoffMs })
     const askedMs = error.ms > 0 ? error.ms : limits.workerBackoffMs
     return this.#record.nack({ pauseMs: Math.min(askedMs, limits.queueThrottleMsMax) })
   }
@@ -156,7 +159,7 @@ export class Attempt<T> {
 
   #renew(): void {
     const onLost = (error: unknown): void => {
-      if (!this.#isOver) this.stop.abort(error)
+      if (!this.#isOver) this.stop.abort(isError(error, 'LeaseLost') ? taken(error) : error)
     }
     const onRenewed = (): void => {
       this.#lapse?.cancel()
@@ -176,12 +179,6 @@ export class Attempt<T> {
     const progress = this.#progress?.value
     this.#progress = undefined
     return this.#record.extend(this.#leaseMs, { progress })
-  }
-
-  #tell(error: unknown): void {
-    const { onError, clock } = this.#parts
-    // An error in the application's callback must not keep the message from being settled.
-    if (onError !== undefined) clock.after(0, () => onError(error, this.#job))
   }
 }
 
@@ -237,4 +234,8 @@ function timedOut(ms: number): Error {
 
 function lapsed(): Error {
   return new Error('the lease could not be renewed in time, so another worker may get the job')
+}
+
+function taken(lost: GrapevineError<'LeaseLost'>): Error {
+  return new GrapevineError('LeaseLost', 'the job was cancelled, or its lease has ended', lost.data, lost)
 }

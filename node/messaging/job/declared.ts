@@ -9,6 +9,8 @@ import { reasonOf } from '../../base/wire/reason.ts'
 
 type Check = (value: unknown) => unknown
 
+const anything: Check = (value) => value
+
 /**
  * Declares a queue once, for senders, workers, schedules, commits and requests. Give the types as validators, or as in
  * `defineQueue<Order, string>('orders')`. Throws `InvalidOption`.
@@ -41,8 +43,7 @@ function typed(queue: Queue<unknown>, checkValue: Check, checkResult: Check): Qu
     if (typeof handler !== 'function') throw optionError('handler', 'handler takes a function')
     return async (job) => {
       const result = await handler(withOverrides<Job<unknown>>(job, { value: final(checkValue, job.value) }))
-      final(checkResult, result)
-      return result
+      return final((given) => unchanged(checkResult, given), result)
     }
   }
   const jobOf = (job: JobHandle): JobHandle =>
@@ -62,8 +63,13 @@ function typed(queue: Queue<unknown>, checkValue: Check, checkResult: Check): Qu
 
 /** A validator may transform its input, and the receiver applies it again, so the input is what gets stored. */
 function unchanged(check: Check, value: unknown): unknown {
-  check(value)
+  if (check !== anything) check(asReceived(value))
   return value
+}
+
+/** A value such as a `Date` arrives as something else. */
+function asReceived(value: unknown): unknown {
+  return JSON.parse(JSON.stringify({ value })).value
 }
 
 function final(check: Check, value: unknown): unknown {
@@ -75,7 +81,7 @@ function final(check: Check, value: unknown): unknown {
 }
 
 function checkOf(queue: string, option: 'value' | 'result', validator: Validator<unknown, unknown> | undefined): Check {
-  if (validator === undefined) return (value) => value
+  if (validator === undefined) return anything
   if (typeof validator?.['~standard']?.validate !== 'function')
     throw optionError(option, `${option} takes a validator that implements Standard Schema`)
   return (value) => {

@@ -98,7 +98,7 @@ export class RunningWorker<T> implements Worker {
     }
     this.#attempts.add(attempt)
     this.#running++
-    // Only the application's `onSettled` can fail the attempt.
+    // Only the application's callbacks can fail the attempt.
     attempt.run(this.#onFreed).then(onReported, (error) => {
       this.#failures.push(error)
       this.#stop.abort()

@@ -170,6 +170,7 @@ export interface Counted {
   readonly consumers: number
   /** Whether the queue's topic has readers. */
   readonly isRead: boolean
+  readonly pausedUntil?: number | undefined
   /** The offset of the next message. Missing during a migration. */
   readonly end?: number | undefined
 }
@@ -219,6 +220,8 @@ export const jobCall: LeaderCall<{ id: string; waitMs: number }, JobAnswer> = { 
 export const cancelCall: LeaderCall<{ id: string; isRepeat: boolean }, { isCancelled: boolean }> = {
   name: 'queue-cancel',
 }
+/** Ends the pause that a consumer has asked for. */
+export const resumeCall: LeaderCall<object, object> = { name: 'queue-resume' }
 export const takeCall: LeaderCall<TakeRequest, Taken> = { name: 'queue-take' }
 export const settleCall: LeaderCall<SettleRequest, Settled & { inFlight: number }> = { name: 'queue-settle' }
 export const countCall: LeaderCall<object, Counted> = { name: 'queue-count' }

@@ -43,6 +43,11 @@ export function serveCalls(
   serve(calls.cancelCall, async ({ jobs }, { id, isRepeat }) => ({ isCancelled: await jobs.cancel(id, isRepeat) }))
   serve(calls.familyCall, async (leader, request) => (leader.isServing ? leader.families.hear(request) : undefined))
   serve(calls.childrenCall, ({ families }, { id, from }) => families.children(id, from))
+  serve(calls.resumeCall, async (leader) => {
+    leader.act(() => leader.throttle.resume())
+    await leader.state.store.saved()
+    return {}
+  })
   serve(calls.eventsCall, ({ events }, { cursor }) => events.after(cursor))
   serve(calls.purgeCall, async (leader, request) =>
     leader.isServing ? { removed: await leader.purge(request) } : undefined,

@@ -421,9 +421,21 @@ export class PublicQueue<T> implements Queue<T> {
   /** Returns the queue's message counts. The field `receivers` lists the peers that consume from the queue. */
   async counts(): Promise<QueueCounts & { receivers: PeerId[] }> {
     const queue = await this.#find()
-    const { records, ready, inFlight, delayed, members } = (await queue?.counts()) ?? noCounts
+    const counts = await queue?.counts()
+    const { records, ready, inFlight, delayed, members } = counts ?? noCounts
+    const { pausedUntil = 0 } = counts ?? {}
+    const pause = pausedUntil > this.#parts.clock.now() && { pausedUntil }
     const settings = queue?.settings ?? this.#parts.queues.settingsNamed(this.name)
-    return { name: this.name, settings, records, ready, inFlight, delayed, receivers: members.map(({ peer }) => peer) }
+    return {
+      name: this.name,
+      settings,
+      records,
+      ready,
+      inFlight,
+      delayed,
+      ...pause,
+      receivers: members.map(({ peer }) => peer),
+    }
   }
 
   async stats(): Promise<QueueStats> {
@@ -441,7 +453,9 @@ export class PublicQueue<T> implements Queue<T> {
     else {
       await queues.create(this.name, { isFifo: (checked.fifo ?? asked.fifo) === true })
       this.#opened = undefined
-      await queues.change(await this.open(), checked)
+      const queue = await this.open()
+      await queues.change(queue, checked)
+      if (checked.paused === false) await queue.resume()
     }
     const rules = publicRulesOf(queues.rules.catalog.rulesOf(this.name) ?? noRules)
     return queues.settingsNamed(this.name).type === 'key-shared' ? { ...rules, fifo: true } : rules

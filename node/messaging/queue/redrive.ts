@@ -24,7 +24,7 @@ const redriveMax = 100
 const foreignMax = 10_000
 const redriveWaitMs = 100
 /** The leader must first compare a new selector with all dead letters. */
-const selectionWaitMs = 10_000
+const selectionTriesMax = 100
 
 export interface RedriveParts {
   dead: { name: TopicName; backend: LogQueue; receive(options: ReceiveOptions): Promise<Letter[]> }
@@ -71,12 +71,12 @@ export async function redrive(parts: RedriveParts, asked: number, ids?: readonly
   const lost: Letter[] = []
   const isOurs = (headers: Headers) => parts.targetOf(headers) !== undefined
   let moved = 0
+  let triesLeft = where === undefined ? 0 : selectionTriesMax
   try {
     while (moved < max && foreign.length < foreignMax && (await dead.backend.has(isOurs))) {
       const count = chosen === undefined ? Math.min(redriveMax, max - moved) : redriveMax
-      const waitMs = where === undefined ? redriveWaitMs : selectionWaitMs
-      const letters = await dead.receive({ max: count, waitMs, where })
-      if (letters.length === 0) break
+      const letters = await dead.receive({ max: count, waitMs: redriveWaitMs, where })
+      if (letters.length === 0 && triesLeft-- === 0) break
       const ours: Letter[] = []
       const sending: Promise<boolean>[] = []
       for (const letter of letters) {

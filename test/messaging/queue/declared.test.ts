@@ -70,4 +70,8 @@ test('a validator must be a synchronous Standard Schema', () => {
   assert.throws(() => defineQueue('q', { value: z.string().refine(async () => true) }).message('a'), /synchronous/)
 })
 
+test('a value is checked as it will arrive', () => {
+  assert.throws(() => defineQueue('q', { value: z.date() }).message(new Date()), /received string/)
+})
+
 test.run()

@@ -87,10 +87,12 @@ test('a failed child fails its parent, and both can be retried', () =>
     const sum = a.queue('sums').job('sum')
     assert.match(await sum.result().catch(String), 'child 1 has failed: odd')
     assert.ok(await sum.retry())
+    await world.sleep(5_000)
+    assert.is(await stateOf(a, 'sum'), 'waiting-children')
+    assert.ok(await a.queue('squares').job('square-3').retry())
     assert.match(await sum.result().catch(String), 'child 1 has failed: odd')
     isBroken = false
     assert.ok(await a.queue('squares').job('square-3').retry())
-    await world.sleep(5_000)
     assert.ok(await sum.retry())
     assert.is(await sum.result(), 13)
   }))
@@ -151,6 +153,17 @@ test(
     }),
   { deadlineMs: 120_000 },
 )
+
+test("the limits for a tenant hold for a flow's children and for scheduled jobs", () =>
+  started(async (world, a) => {
+    const queue = a.queue('squares', { maxInFlightPerTenant: 1 })
+    const job = { queue: 'squares', value: 1, tenant: 'ann' }
+    await a.commit({ send: [sumOf([], { children: [job] })] })
+    await a.schedules.add(job, { delayMs: 1 })
+    await world.sleep(5_000)
+    assert.is((await queue.receive({ max: 2, waitMs: 5_000 })).length, 1)
+    assert.is((await queue.stats()).ready, 1)
+  }))
 
 test('a flow that could never end is refused', () =>
   started(async (_, a) => {

@@ -211,4 +211,15 @@ test("a peer's drain gives its handlers the time that it was told", () =>
     assert.is((await peer.queue('jobs').stats()).records, 0)
   }))
 
+test('a job says that its worker has vanished, and only one of two retries moves it', () =>
+  simulate({ peers: 1 }, async (world) => {
+    const queue = world.peers[0].queue('jobs', { keepResultsMs: hourMs, maxReceives: 1, visibilityMs: 1_000 })
+    await queue.send(1, { jobId: 'a' })
+    await take(queue)
+    assert.match(await queue.job('a').result().catch(String), 'stopped answering')
+    const began = Date.now()
+    assert.equal((await Promise.all([queue.job('a').retry(), queue.job('a').retry()])).sort(), [false, true])
+    assert.ok(Date.now() - began < 1_000)
+  }))
+
 test.run()

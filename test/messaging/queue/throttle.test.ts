@@ -115,4 +115,15 @@ test('extending a lapsed lease exceeds no limit', () =>
     assert.is((await queue.stats()).inFlight, 1)
   }))
 
+test("a consumer's pause is shown, and an operator can end it", () =>
+  simulate({ peers: 1 }, async (world) => {
+    const queue = world.peers[0].queue('jobs')
+    await queue.send(1)
+    await (await queue.receive({ waitMs: 5_000 }))[0].nack({ pauseMs: 3_600_000 })
+    assert.ok((await queue.stats()).pausedUntil > Date.now() + 3_500_000)
+    await queue.configure({ paused: false })
+    assert.is((await queue.stats()).pausedUntil, undefined)
+    assert.is((await queue.receive({ waitMs: 5_000 })).length, 1)
+  }))
+
 test.run()

@@ -61,6 +61,18 @@ for (const [kind, open] of Object.entries(kinds)) {
     assert.equal(told.sort(), ['final', 'flaky', 'flaky', 'flaky'])
   })
 
+  test(`${kind}: a Retry-After without a time is an ordinary failure, and an error in onError ends the worker`, async ({
+    use,
+  }) => {
+    const queue = (await open(use)).queue('jobs', { backoffMs: 60_000 })
+    await queue.send(1, { jobId: 'a' })
+    const onError = () => assert.unreachable('the logger is broken')
+    const worker = queue.work(() => Promise.reject(new RetryAfter(Number.NaN)), { onError })
+    assert.match(await worker.ended.catch(String), 'the logger is broken')
+    const { state, attempts } = await queue.job('a').status()
+    assert.equal([state, attempts], ['delayed', 1])
+  })
+
   test(`${kind}: a handler that hangs times out, and the next attempt runs`, async ({ use }) => {
     const queue = (await open(use)).queue('jobs', { keepResultsMs: 60_000 })
     let reason = null

@@ -42,7 +42,7 @@ const settleBody = queueRef.extend({
   progress: z.unknown().optional(),
   result: z.unknown().optional(),
 })
-const jobRef = queueRef.extend({ id: z.string().min(1).max(1_024) })
+const jobRef = queueRef.extend({ options: options.default({}), id: z.string().min(1).max(1_024) })
 const redriveBody = queueRef.extend({
   max: z.number().optional(),
   to: z.string().optional(),

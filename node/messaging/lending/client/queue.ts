@@ -286,6 +286,10 @@ export class LogQueue {
     return (await this.ask(calls.cancelCall, () => ({ id, isRepeat: sends++ > 0 }))).isCancelled
   }
 
+  async resume(): Promise<void> {
+    await this.ask(calls.resumeCall, {})
+  }
+
   async hasRoom(bytes: number, count: number): Promise<boolean> {
     const mayRefuse = this.settings.overflow === 'reject-publish' || Number.isFinite(this.#host.bytesMax)
     return !mayRefuse || (await this.ask(calls.roomCall, { bytes, count })).hasRoom

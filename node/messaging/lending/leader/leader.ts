@@ -320,7 +320,8 @@ export class QueueLeader {
       silentMs: this.logs.silentMs(peer) ?? 0,
     }))
     const { lent: inFlight, ...others } = index.counts
-    const about = { consumers: this.consumers.all.size, isRead: this.state.facts.isRead === true }
+    const { isRead = false, pausedUntil } = this.state.facts
+    const about = { consumers: this.consumers.all.size, isRead, pausedUntil }
     return { ...others, ...about, inFlight, members, end: this.isMigrating ? undefined : this.#end }
   }
 

@@ -179,7 +179,9 @@ export class Loans {
   /** Takes a message back after a failed delivery. */
   takeBack(offset: number, state: 'lapsed' | 'returned', delayMs = 0): void {
     if (!this.#checkReturn(offset)) return
-    const { now, settings, rules, logs } = this.#leader
+    const { now, settings, rules, logs, jobs } = this.#leader
+    if (state === 'lapsed' && jobs.has(offset))
+      this.#addError(offset, this.#state.index.noteOf(offset) as Note, 'the worker or its peer stopped answering')
     const { attempt, token, firstAt, defaults, remarks } = this.#state.index.noteOf(offset) as Note
     const keepsPlace = this.#leader.isOrdered || (rules.keepPlace ?? defaults === 'keeps-place')
     if (attempt >= this.#receivesMax(defaults)) {

@@ -83,6 +83,10 @@ export class Throttle {
     this.isActive = true
   }
 
+  resume(): void {
+    if (this.#pauseMs > 0) this.#leader.state.learn({ pausedUntil: 0 })
+  }
+
   /** Call this when the leader has read the time and the rules. */
   look(): void {
     const { rules, state } = this.#leader
