@@ -36,7 +36,9 @@ const shapes: readonly Shape[] = plain.flatMap((shape) => [
 const value = { text: 'x'.repeat(256) }
 const result = { isDone: true }
 const keepMs = 3_600_000
-const [warmUpMs, measuredMs, patienceMs] = [5_000, 5_000, 120_000]
+/** The first shape also warms up the servers, whose rate still rises after ten seconds. */
+const warmUpMs = { first: 20_000, later: 3_000 }
+const [measuredMs, patienceMs] = [5_000, 120_000]
 
 export function jobsComparison(): Comparison<string> {
   const served = servedPeers('api', 1)
@@ -64,20 +66,20 @@ async function turnOf(open: () => Promise<Jobs>): Promise<Turn> {
   const figures: Turn['figures'] = {}
   for (const [at, shape] of shapes.entries()) {
     const jobs = await open()
-    figures[shape.name] = await rateOf(jobs, shape, `jobs-${at}`).finally(() => jobs.close())
+    figures[shape.name] = await rateOf(jobs, shape, at).finally(() => jobs.close())
   }
-  return { figures, beside: `each after ${warmUpMs / 1_000} s of warm-up` }
+  return { figures, beside: `after ${warmUpMs.first / 1_000} s of warm-up` }
 }
 
 /** The time runs until the handlers have had every job that was sent. */
-async function rateOf(jobs: Jobs, shape: Shape, prefix: string): Promise<number> {
+async function rateOf(jobs: Jobs, shape: Shape, place: number): Promise<number> {
   let sent = 0
   let handled = 0
   const handler = (): unknown => {
     handled++
     return result
   }
-  const names = Array.from({ length: shape.queues }, (_, at) => `${prefix}-${at}`)
+  const names = Array.from({ length: shape.queues }, (_, at) => `jobs-${place}-${at}`)
   const queues = await Promise.all(names.map((name) => jobs.open(name, shape, handler)))
   const senders = queues.flatMap((send) => Array.from({ length: shape.senders }, () => send))
   const run = async (ms: number): Promise<number> => {
@@ -89,7 +91,7 @@ async function rateOf(jobs: Jobs, shape: Shape, prefix: string): Promise<number>
     await until(() => handled >= sent, patienceMs, 'all jobs are handled')
     return (1_000 * (sent - before)) / (performance.now() - began)
   }
-  await run(warmUpMs)
+  await run(place === 0 ? warmUpMs.first : warmUpMs.later)
   return run(measuredMs)
 }
 
