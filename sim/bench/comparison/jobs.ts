@@ -43,10 +43,12 @@ const [measuredMs, patienceMs] = [5_000, 120_000]
 export function jobsComparison(): Comparison<string> {
   const served = servedPeers('api', 1)
   const embedded = { ...served, start: async () => [] }
+  const version = (): string | undefined =>
+    redisSynced.version() && `${installed('bullmq').split(' ')[1]} on Redis ${redisSynced.version()}`
   const systems = {
     grapevine: { server: served, client: 'connectPeer()', open: connected },
     'grapevine-embedded': { server: embedded, client: 'createPeer()', open: inProcess },
-    bullmq: { server: redisSynced, client: installed('bullmq'), open: bullMq },
+    bullmq: { server: { ...redisSynced, version }, client: installed('bullmq'), open: bullMq },
   }
   const systemOf = (name: string) => systems[name as keyof typeof systems]
   const ours = ['grapevine', 'grapevine-embedded']
