@@ -126,11 +126,13 @@ export class Attempt<T> {
     const record = this.#record
     const complete = (options?: { result: unknown }) => record.complete?.(options) ?? record.ack(options)
     if (result === undefined) return complete
-    const isRead = (record.keepsResults && this.#isNamed) || record.headers[flowHeaders.parent] !== undefined
-    if (!isRead) return complete
+    const isChild = record.headers[flowHeaders.parent] !== undefined
+    // The leader decides what it keeps, because our copy of the queue's settings may be older.
+    if (!isChild && !this.#isNamed) return complete
     try {
       boundedJsonOf('result', result)
     } catch (error) {
+      if (!isChild && !record.keepsResults) return complete
       throw new FinalError(reasonOf(error), { cause: error })
     }
     return () => complete({ result })

@@ -73,6 +73,18 @@ for (const [kind, open] of Object.entries(kinds)) {
     assert.equal([state, attempts], ['delayed', 1])
   })
 
+  test(`${kind}: a result is kept if the queue begins to keep results while the job runs`, async ({ use }) => {
+    const queue = (await open(use)).queue('jobs')
+    await queue.send(1, { jobId: 'a' })
+    const changed = Promise.withResolvers()
+    await using _ = queue.work(async () => {
+      changed.resolve(await queue.configure({ keepResultsMs: 60_000 }))
+      return 'done'
+    })
+    await changed.promise
+    assert.is(await queue.job('a').result(), 'done')
+  })
+
   test(`${kind}: a handler that hangs times out, and the next attempt runs`, async ({ use }) => {
     const queue = (await open(use)).queue('jobs', { keepResultsMs: 60_000 })
     let reason = null
