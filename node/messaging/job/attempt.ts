@@ -138,7 +138,7 @@ export class Attempt<T> {
     return () => complete({ result })
   }
 
-  #fail(error: unknown): Promise<void> {
+  async #fail(error: unknown): Promise<void> {
     const reason = reasonOf(error)
     const { backoffMs = limits.workerBackoffMs } = this.#parts
     if (error instanceof FinalError) return this.#record.reject({ reason })

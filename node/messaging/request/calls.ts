@@ -36,7 +36,12 @@ export type Reply = z.infer<typeof reply>
 
 /** Returns the `code` of a handler's error, if it has one that a caller can get. */
 export function codeOf(error: unknown): Reply['code'] {
-  return errorCode.safeParse(Object(error).code).data
+  try {
+    return errorCode.safeParse(Object(error).code).data
+  } catch {
+    // A handler can throw anything, even an object whose properties cannot be read.
+    return undefined
+  }
 }
 
 export const requestCalls: Subject<Call, Reply> = { name: 'request', request: call, answer: reply, isSlow: true }
