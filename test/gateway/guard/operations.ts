@@ -130,7 +130,7 @@ export const tables = {
       POST /v1/topic/settings, GET /v1/subscriptions, GET /v1/groups, GET /v1/queues,
       POST /v1/queue/stats, GET /v1/exchanges, GET /v1/subject/subscribers,
       GET /v1/subject/bindings, GET /v1/subject/log-bindings, GET /v1/logs, POST /v1/log/settings, GET /v1/log, GET /v1/log/group,
-      GET /v1/transactions, GET /v1/schedules`),
+      GET /v1/transactions, GET /v1/schedules, POST /v1/schedule/cancel`),
     attempt: ({ base }, route, name) => answerOf(base, 'ann', route, inputOf(route, name)),
   },
   SQS: amazon(

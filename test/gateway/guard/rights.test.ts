@@ -62,7 +62,7 @@ test('a flow and a job need the permissions for each queue that they touch', asy
 test('a user can cancel only their own schedules', async ({ use }) => {
   const { post } = await start(use, { ann: everything, bob: everything }, jobs)
   await post('ann', 'schedule/add', { message: { queue: 'jobs', value: '' }, schedule: { name: 'a', delayMs: 1e9 } })
-  assert.is((await post('bob', 'schedule/cancel', { id: 'a' })).status, 403)
+  assert.match((await post('bob', 'schedule/cancel', { id: 'a' })).text, 'false')
   assert.match((await post('ann', 'schedule/cancel', { id: 'a' })).text, 'true')
 })
 

@@ -31,10 +31,8 @@ export function transactionHandlers(broker: ApiBroker): Handlers<typeof transact
     },
     'POST /v1/schedule/cancel': async ({ body, request: { apiCaller } }) => {
       const user = apiCaller.has('administrator') ? undefined : apiCaller.account?.name
-      if (user === undefined) apiCaller.check('administrator')
-      const isCancelled = await broker.cancelSchedule(body.id, user)
-      if (!isCancelled) apiCaller.check('administrator')
-      return { isCancelled }
+      if (apiCaller.level === 'read-only') apiCaller.check('administrator')
+      return { isCancelled: await broker.cancelSchedule(body.id, user) }
     },
   }
 }
