@@ -27,7 +27,7 @@ export async function execute(source: Workable, count: number, options: ExecuteO
   const failures: unknown[] = []
   const writes = new Set<Promise<unknown>>()
   let started = 0
-  const stop = (): void => void worker.drain()
+  const stop = (): void => void worker.drain().catch(fail)
   const fail = (error: unknown): void => {
     failures.push(error)
     stop()

@@ -69,7 +69,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   'queue ack': ['grapevine queue ack jobs RECEIPT', 'grapevine queue ack jobs RECEIPT --nack --delay 1m'],
   'queue commit': ['grapevine queue commit --ack orders=RECEIPT --send invoices=7 --send shipments=7'],
-  job: ['grapevine queue send invoices 7 --job-id order-7', 'grapevine job show invoices order-7'],
+  job: ['grapevine job show invoices order-7', 'grapevine job wait invoices order-7'],
   'job show': ['grapevine job show invoices order-7'],
   'job wait': ['grapevine job wait invoices order-7'],
   'job cancel': ['grapevine job cancel invoices order-7'],

@@ -4,8 +4,8 @@ const faults: Omit<Mutant, 'breaks' | 'workload'>[] = [
   {
     name: 'release-a-parent-one-child-early',
     file: 'node/messaging/lending/leader/families.ts',
-    find: 'endings.size < parent.count) continue',
-    replace: 'endings.size < Math.max(1, parent.count - 1)) continue',
+    find: 'endings.size - open.length < parent.count) continue',
+    replace: 'endings.size - open.length < Math.max(1, parent.count - 1)) continue',
     why: 'a parent runs before its last child has ended',
   },
   {
