@@ -84,6 +84,7 @@ test('every command has help, with --json', () => {
       'consume',
       'group',
       'queue',
+      'job',
       'schedule',
       'exchange',
       'subject',
