@@ -148,14 +148,14 @@ function tokenOptionsOf(
   given: UpOptions,
 ): Pick<ListenerOptions, 'oidc' | 'tokenKey' | 'tokenIssuer' | 'tokenAudience'> {
   const { tokenKey, tokenIssuer, tokenAudience, oidcIssuer: issuer, oidcAudience: audience } = given
-  const { oidcScopePrefix: scopePrefix, oidcScopeClaim: scopeClaims } = given
+  const { oidcScopePrefix: scopePrefix, oidcScopeClaim: scopeClaims, oidcClientId: clientIds, oidcRole: roles } = given
   const options = { tokenKey, tokenIssuer, tokenAudience }
   if (tokenKey === undefined && (tokenIssuer ?? tokenAudience) !== undefined) {
     const sentence = '--token-issuer and --token-audience need --token-key. For an identity provider, use --oidc-issuer'
     throw new GrapevineError('InvalidOption', sentence, { option: 'tokenKey' })
   }
-  if ((issuer ?? audience ?? scopePrefix ?? scopeClaims) === undefined) return options
-  if (issuer && audience) return { ...options, oidc: { issuer, audience, scopePrefix, scopeClaims } }
+  if ((issuer ?? audience ?? scopePrefix ?? scopeClaims ?? clientIds ?? roles) === undefined) return options
+  if (issuer && audience) return { ...options, oidc: { issuer, audience, clientIds, scopePrefix, scopeClaims, roles } }
   throw new GrapevineError('InvalidOption', 'the --oidc options need --oidc-issuer and --oidc-audience', {
     option: 'oidc',
   })

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Option } from 'commander'
-import { each, header, user } from '../options/argument.ts'
+import { each, header, role, user } from '../options/argument.ts'
 import { serving } from '../options/serve.ts'
 
 /** Parses values as if they were on the command line. `refusal` builds the error for an invalid value. */
@@ -17,5 +17,5 @@ export function parseTexts(option: Option, texts: readonly string[], refusal: (w
 
 /** Whether an option may be given several times. */
 export function isRepeatable({ parseArg, variadic }: Option): boolean {
-  return variadic || [each, header, user, serving].some((parser) => parser === parseArg)
+  return variadic || [each, header, role, user, serving].some((parser) => parser === parseArg)
 }

@@ -103,6 +103,15 @@ export function header(given: string, before: Record<string, string> = {}): Reco
   throw new InvalidArgumentError('Give a header as NAME=VALUE.')
 }
 
+/** Collects scopes by role. The last `=` ends the role, because the name of an LDAP group has several. */
+export function role(text: string, before: Record<string, string[]> = {}): Record<string, string[]> {
+  const [, name, scopes] = /^\s*(\S.*?)\s*=\s*([^=\s][^=]*)$/.exec(text) ?? []
+  if (name === undefined || scopes === undefined)
+    throw new InvalidArgumentError('Give a role as ROLE=SCOPES, with spaces between the scopes.')
+  const known = Object.hasOwn(before, name) ? (before[name] as string[]) : []
+  return { ...before, [name]: [...known, ...scopes.trim().split(/\s+/)] }
+}
+
 /** Collects passwords by user name. The environment variable may hold several users, one on each line. */
 export function user(given: string, before: Record<string, string> = {}): Record<string, string> {
   const lines = given.split(/[\r\n]/).filter((line) => !/^\s*(#|$)/.test(line))

@@ -4,7 +4,7 @@ import type { PeerOptions } from '../../node/index.ts'
 import type { ListenerOptions } from '../../node/serve.ts'
 import type { PlaceOptions } from '../connect/open.ts'
 import { definitionsDescription } from '../definitions.ts'
-import { age, atLeastOne, count, duration, each, folder, size, user } from '../options/argument.ts'
+import { age, atLeastOne, count, duration, each, folder, role, size, user } from '../options/argument.ts'
 import { dialect, dialectHelp, serving } from '../options/serve.ts'
 import { networkOptions } from '../options/shared-options.ts'
 
@@ -40,8 +40,10 @@ export interface UpOptions extends PlaceOptions {
   tokenAudience?: string
   oidcIssuer?: string
   oidcAudience?: string
+  oidcClientId?: string[]
   oidcScopePrefix?: string
   oidcScopeClaim?: string[]
+  oidcRole?: Record<string, string[]>
   pulsarMaxMessage?: number
   mqttSessionExpiry?: number
   mqttMaxBacklog?: number
@@ -216,11 +218,17 @@ function addAccessOptions(command: Command): void {
     )
     .option('--oidc-issuer <url>', 'accept the access tokens of this OpenID Connect provider as passwords')
     .option('--oidc-audience <name>', 'the claim `aud` that an access token must have')
+    .option('--oidc-client-id <id>', 'also accept the tokens of this client that have no `aud` (repeatable)', each)
     .option(
       '--oidc-scope-prefix <text>',
       'the prefix of the scopes that give permissions (default: the audience and a dot)',
     )
-    .option('--oidc-scope-claim <name>', 'a further claim with scopes, such as realm_access.roles (repeatable)', each)
+    .option(
+      '--oidc-scope-claim <name>',
+      'a further claim with scopes or roles, such as realm_access.roles (repeatable)',
+      each,
+    )
+    .option('--oidc-role <role=scopes>', 'the scopes of a role, such as billing=read:shop/invoices (repeatable)', role)
     .option(
       '--token-key <file>',
       "the public key or shared secret that verifies the JSON Web Tokens of Pulsar's clients",

@@ -30,6 +30,13 @@ interface Scope {
   routeIn: ((namespace: string) => Pattern) | undefined
 }
 
+const tagScope = /^tag:(.+)$/
+
+/** Whether the text, which has no prefix, gives a permission or a role. */
+export function isScope(text: string): boolean {
+  return !/\s/.test(text) && (tagScope.test(text) || scopeOf(text, {}) !== undefined)
+}
+
 export class TokenUser implements User {
   readonly name: string
   readonly subject: string
@@ -44,7 +51,7 @@ export class TokenUser implements User {
     this.subject = subject
     this.#clock = clock
     this.expiresAt = expiresAt
-    this.tags = scopes.flatMap((text) => /^tag:(.+)$/.exec(text)?.[1] ?? [])
+    this.tags = scopes.flatMap((text) => tagScope.exec(text)?.[1] ?? [])
     this.#scopes = scopes.flatMap((text) => scopeOf(text, claims) ?? [])
     this.#written = JSON.stringify([
       this.tags,
@@ -57,6 +64,10 @@ export class TokenUser implements User {
     const differs = newer.#written !== this.#written
     ;[this.tags, this.#scopes, this.#written] = [newer.tags, newer.#scopes, newer.#written]
     return differs
+  }
+
+  get hasScopes(): boolean {
+    return this.tags.length + this.#scopes.length > 0
   }
 
   get isAdministrator(): boolean {

@@ -7,10 +7,14 @@ export interface OidcOptions {
   issuer: string
   /** The name that the claim `aud` must have. */
   audience: string
+  /** Also accepts a token without `aud` whose claim `client_id`, or else `azp`, is one of these. */
+  clientIds?: readonly string[] | undefined
   /** Only the scopes with this prefix count. Default: the audience and a dot. */
   scopePrefix?: string | undefined
-  /** The claims that have scopes besides `scope` and `scp`, such as `realm_access.roles`. */
+  /** The claims that have scopes or roles besides the usual ones, such as `realm_access.roles`. */
   scopeClaims?: readonly string[] | undefined
+  /** The scopes of each role, such as `{ billing: ['read:shop/invoices'] }`. Their prefix is optional. */
+  roles?: Readonly<Record<string, readonly string[]>> | undefined
 }
 
 export interface TokenOptions {

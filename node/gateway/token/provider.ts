@@ -5,18 +5,21 @@ import { TokenUser, tokenUserPrefix } from '../../broker/token-user.ts'
 import { claimsOr, issuerIn } from './claims.ts'
 import { KeySet, type KeySetParts } from './key-set.ts'
 import type { OidcOptions } from './options.ts'
+import { ScopeFinder } from './scopes.ts'
 
 /** A shared secret is no choice, because the provider's keys are public. */
 const algorithms = ['RS', 'PS', 'ES'].flatMap((family) => [256, 384, 512].map((bits) => family + bits))
 algorithms.push('EdDSA', 'Ed25519')
 
 export class Provider {
+  readonly scopes: ScopeFinder
   readonly #options: OidcOptions
   readonly #clock: KeySetParts['clock']
   readonly #keys: KeySet
 
   /** Begins to fetch the keys, so that a wrong issuer is reported before the first login. */
   constructor(options: OidcOptions, parts: KeySetParts) {
+    this.scopes = new ScopeFinder(options)
     this.#options = options
     this.#clock = parts.clock
     this.#keys = KeySet.of(options.issuer, parts)
@@ -33,22 +36,25 @@ export class Provider {
     if (!this.isNamedIn(token)) return 'the token has another issuer'
     const claims = await claimsOr(() => this.#verify(token))
     if (typeof claims === 'string') return claims
+    const whyForeign = this.#whyForeign(claims)
+    if (whyForeign !== undefined) return whyForeign
     // RabbitMQ too accepts a token that names nobody. Such tokens share one user.
     const { sub: subject = claims.client_id ?? '', exp = 0 } = claims
     const charsMax = limits.userNameCharsMax - tokenUserPrefix.length
     if (typeof subject !== 'string' || !/^\P{C}*$/u.test(subject) || subject.length > charsMax)
       return `the claim \`sub\` must have at most ${charsMax} printable characters`
-    const user = new TokenUser({ subject, expiresAt: exp * 1_000, scopes: this.#scopesIn(claims), claims }, this.#clock)
+    const scopes = this.scopes.scopesIn(claims)
+    const user = new TokenUser({ subject, expiresAt: exp * 1_000, scopes, claims }, this.#clock)
     return user.isRemoved ? 'the token has expired' : user
   }
 
   async #verify(token: string): Promise<{ payload: JWTPayload }> {
-    const { issuer, audience } = this.#options
+    const { issuer } = this.#options
     const attempt = async () => {
       const keys = await this.#keys.current()
       if (keys === undefined) throw new Error('the keys of the provider are unknown')
       const times = { currentDate: new Date(this.#clock.now()), clockTolerance: limits.tokenEarlyMs / 1_000 }
-      return verifyWithAny(token, keys, { issuer, audience, algorithms, requiredClaims: ['exp'], ...times })
+      return verifyWithAny(token, keys, { issuer, algorithms, requiredClaims: ['exp'], ...times })
     }
     return attempt().catch(async (error) => {
       // A new key can have the id of the old one, or none.
@@ -59,14 +65,14 @@ export class Provider {
     })
   }
 
-  #scopesIn(claims: JWTPayload): string[] {
-    const { audience, scopePrefix = `${audience}.`, scopeClaims = [] } = this.#options
-    const valueAt = (path: string) =>
-      claims[path] ?? path.split('.').reduce<unknown>((within, name) => Object(within)[name], claims)
-    return ['scope', 'scp', ...scopeClaims]
-      .flatMap(valueAt)
-      .flatMap((value) => (typeof value === 'string' ? value.split(' ') : []))
-      .flatMap((scope) => (scope.startsWith(scopePrefix) ? scope.slice(scopePrefix.length) : []))
+  /** Returns why the token is not meant for this cluster. A client id never stands in for a wrong audience. */
+  #whyForeign({ aud, ...claims }: JWTPayload): string | undefined {
+    const { audience, clientIds = [] } = this.#options
+    if (aud !== undefined) return [aud].flat().includes(audience) ? undefined : 'the token has another audience'
+    const clientId = claims.client_id ?? claims.azp
+    if (typeof clientId !== 'string') return 'the token has no audience (`aud`) and no client id'
+    if (clientIds.includes(clientId)) return undefined
+    return `the token has no audience (\`aud\`), and --oidc-client-id does not name its client ${clientId}`
   }
 }
 

@@ -158,6 +158,41 @@ test("a token has only its scopes' permissions, and never those of a user with i
   assert.match(await amqpOf(use, address, token).catch(String), 'ACCESS')
 })
 
+/** Returns a function that resolves with whether a token with these claims may declare a queue. */
+async function declarerOf(use, options) {
+  const [provider, peer] = [await providerOf(use), await peerOf(use)]
+  const address = await addressOf(use, peer, 'amqp', { oidc: { ...provider.oidc, ...options } })
+  const declare = async (claims) => {
+    const channel = await (await amqpOf(use, address, await provider.sign(claims))).createChannel()
+    return channel.on('error', () => undefined).assertQueue('invoices')
+  }
+  return { events: eventsOf(peer), mayDeclare: (claims) => declare(claims).then(Boolean, () => false) }
+}
+
+test("a token has the scopes of Keycloak's permissions, and those of its roles", async ({ use }) => {
+  const { mayDeclare } = await declarerOf(use, { scopeClaims: ['roles'], roles: { billing: ['configure:*/invoices'] } })
+  const permissions = [{ rsname: 'unused' }, { scopes: ['grapevine.configure:*/*'] }]
+  assert.ok(await mayDeclare({ scope: 'profile', authorization: { permissions } }))
+  assert.ok(await mayDeclare({ scope: 'profile', roles: ['billing'] }))
+  assert.not.ok(await mayDeclare({ scope: 'profile', roles: ['sales'] }))
+})
+
+test('a token without an audience needs a listed client id, which excuses no other audience', async ({ use }) => {
+  const [strict, bound] = [await declarerOf(use, {}), await declarerOf(use, { clientIds: ['shop'] })]
+  assert.not.ok(await strict.mayDeclare({ aud: undefined, client_id: 'shop' }))
+  await until(() => strict.events.some(({ reason }) => /--oidc-client-id .* shop/.test(reason)))
+  for (const claims of [{ aud: undefined, client_id: 'shop' }, { aud: undefined, azp: 'shop' }, { client_id: 'other' }])
+    assert.ok(await bound.mayDeclare(claims), JSON.stringify(claims))
+  for (const claims of [
+    { aud: undefined },
+    { aud: undefined, client_id: 'other', azp: 'shop' },
+    { aud: undefined, client_id: ['shop'] },
+    { aud: 'payroll', client_id: 'shop' },
+    { aud: [], client_id: 'shop' },
+  ])
+    assert.not.ok(await bound.mayDeclare(claims), JSON.stringify(claims))
+})
+
 test('the ACLs that deny a subject bind its token, and those that allow a user of its name do not', async ({ use }) => {
   const [provider, peer] = [await providerOf(use), await peerOf(use)]
   const address = await addressOf(use, peer, 'kafka', { oidc: provider.oidc })
@@ -368,11 +403,15 @@ test(
   slow,
 )
 
-test('an issuer without TLS, and a provider on an anonymous listener, are refused', async ({ use }) => {
+test('an issuer without TLS, a role without scopes, and a provider on an anonymous listener, are refused', async ({
+  use,
+}) => {
   const peer = await peerOf(use)
   for (const options of [
     { oidc: { issuer: 'http://login.test', audience: 'a' } },
     { oidc: { issuer: 'http://127.0.0.1:1' } },
+    { oidc: { issuer: 'http://127.0.0.1:1', audience: 'a', roles: { billing: ['read:invoices'] } } },
+    { oidc: { issuer: 'http://127.0.0.1:1', audience: 'a', roles: { billing: [] } } },
     { oidc: { issuer: 'http://127.0.0.1:1', audience: 'a' }, anonymous: true },
   ])
     assert.is(await codeOf(addressOf(use, peer, 'amqp', options)), 'InvalidOption')
