@@ -31,6 +31,9 @@ export const linkLimits = {
   /** The links of a hub, and the flows of a link in each direction. More fail with `InvalidOption`. */
   meshLinksMax: 5_000,
   meshLinkFlowsMax: 100,
+  /** The versions of a subject, and their size, up to which links add schemas to it. At a limit, the flow waits. */
+  meshLinkSchemasMax: 1_000,
+  meshLinkSchemaBytesMax: 8 * MiB,
   /** The hubs of a site. More fail with `InvalidOption`. */
   meshLinkHubsMax: 16,
   /** The addresses of a hub that a site is told. */

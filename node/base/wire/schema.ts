@@ -12,14 +12,26 @@ export function framedIdOf(value: Uint8Array): number | undefined {
   return value[0] === 0 && value.length >= framingBytes ? buffer(value).readUInt32BE(1) : undefined
 }
 
+/** Returns a copy of a value, with another id if the value has Confluent's framing. */
+export function withFramedId(value: Uint8Array, id: number): Buffer {
+  const copy = Buffer.from(value)
+  if (framedIdOf(copy) !== undefined) copy.writeUInt32BE(id, 1)
+  return copy
+}
+
 /** Returns the subject that describes the values of a topic, queue or log. */
 export function subjectOf(name: string): string {
   return `${name}-value`
 }
 
+/** Returns the subject for the schemas that come over links, and fit neither `NAME-value` nor `NAME-key`. */
+export function linkedSubjectOf(name: string): string {
+  return `${name}~linked`
+}
+
 /** Returns the name of the topic, queue or log that a subject belongs to, or else the subject itself. */
 export function ownerOf(subject: string): string {
-  return subject.replace(/-(value|key)$/, '')
+  return subject.replace(/(-value|-key|~linked)$/, '')
 }
 
 /** Pulsar's schema types, in the order of their numbers in its protocol. */

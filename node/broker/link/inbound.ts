@@ -10,6 +10,7 @@ import { store } from './destinations.ts'
 import { type Channel, channelsOf } from './flows.ts'
 import { expanded, type Frame, type FrameOf } from './frames.ts'
 import type { Outbound, Passage } from './outbound.ts'
+import { SchemaReceiver } from './schemas.ts'
 
 interface Run {
   readonly run: number
@@ -82,15 +83,17 @@ export class Inbound {
 
   #destinationOf(first: Channel): Destination {
     const { parts, link, namespace, connection } = this.#passage
+    const schemas = new SchemaReceiver(parts, { link, namespace, channel: first })
     return inOrder(parts.steady, async (parcels) => {
       await parts.view.fresh()
       const channel = this.#channels.get(first.id)
       if (channel === undefined || connection.isEnded) throw new FlowBlocked('the link has no such flow')
+      const renumbered = await schemas.renumber(parcels)
       const [crossing, now] = [new Crossing(this.#passage, channel), parts.clock.now()]
       return preparing(
         (parcel) => crossing.incoming(parcel, now),
         (kept) => store(parts, { link, namespace, channel }, kept),
-      )(parcels)
+      )(renumbered)
     })
   }
 }

@@ -12,6 +12,7 @@ import { type Border, Crossing } from './crossing.ts'
 import type { LinkParts } from './destinations.ts'
 import { type Channel, channelsOf, filterCovers } from './flows.ts'
 import type { ChannelReport, FrameOf } from './frames.ts'
+import { SchemaSender } from './schemas.ts'
 import { openSource } from './sources.ts'
 
 export interface Passage extends Border {
@@ -27,6 +28,9 @@ interface Running {
   readonly forwarder: Forwarder
   readonly stop: AbortController
 }
+
+/** The room for the JSON of a batch's frame. */
+const batchHeadBytesMax = 4_096
 
 export class Outbound {
   readonly #passage: Passage
@@ -97,7 +101,8 @@ export class Outbound {
   }
 
   #destinationOf(channel: Channel): Destination {
-    const { parts, connection, pace } = this.#passage
+    const { parts, connection, pace, link, namespace } = this.#passage
+    const schemas = new SchemaSender(parts, { link, namespace, channel })
     const [crossing, compressor, turns] = [new Crossing(this.#passage, channel), new Compressor(), new Serial()]
     const [run, filters] = [this.#runs++, channel.kind === 'subject' ? channel.names : undefined]
     let [next, hasFailed] = [0, false]
@@ -109,7 +114,10 @@ export class Outbound {
     const send = async (parcels: readonly Parcel[]) => {
       // A batch that is not sent leaves a gap in the numbers, after which the other side stores nothing.
       const number = next++
-      const { body, compression } = compressor.compress(encodeParcels(parcels))
+      const encoded = encodeParcels(await schemas.mark(parcels))
+      if (encoded.length > limits.meshLinkFrameBytesMax - batchHeadBytesMax)
+        throw new FlowBlocked('a message and its schemas are too large for a link')
+      const { body, compression } = compressor.compress(encoded)
       await pace?.('sent', body.length)
       await parts.view.fresh()
       if (hasFailed || connection.isEnded) throw new FlowBlocked('the connection has ended')

@@ -19,6 +19,8 @@ export interface Parcel extends Content {
   /** Names a sequence of messages, such as a feed. No position in it is ever given to another message. */
   readonly origin: string
   readonly position: number
+  /** Set only on a link. `broker/link/schemas.ts` writes and checks it. */
+  readonly schemas?: unknown
 }
 
 /** The parts of a Kafka record that text cannot hold. Each character stands for one byte. */
@@ -38,6 +40,7 @@ interface Description {
   t?: number
   r?: number
   x?: Exact
+  s?: unknown
 }
 
 const originCharsMax = 200
@@ -74,11 +77,11 @@ function isExact(given: unknown): boolean {
 
 /** Returns the length of a JSON array with four bytes, that array, and then the values. */
 export function encodeParcels(parcels: readonly Parcel[]): Buffer {
-  const described = parcels.map(({ origin, position, value, headers, key, time, partition, exact }, at) => {
+  const described = parcels.map(({ origin, position, value, headers, key, time, partition, exact, schemas }, at) => {
     const previous = parcels[at - 1]
     const o = origin === previous?.origin ? 0 : origin
     const h = headers === previous?.headers ? 0 : headers
-    return { o, p: position, n: value.length, h, k: key, t: time, r: partition, x: exact }
+    return { o, p: position, n: value.length, h, k: key, t: time, r: partition, x: exact, s: schemas }
   })
   const [length, json] = [Buffer.alloc(4), Buffer.from(JSON.stringify(described))]
   length.writeUInt32BE(json.length)
@@ -92,12 +95,12 @@ export function decodeParcels(bytes: Uint8Array): Parcel[] {
   const isList = Array.isArray(described) && described.length > 0 && described.length <= limits.forwardWindowMax
   if (!isList || !described.every(isDescription)) throw new WireError('the messages of a batch are malformed')
   let [origin, headers] = ['', {} as Headers]
-  const parcels = described.map(({ o, p, n, h, k, t, r, x }) => {
+  const parcels = described.map(({ o, p, n, h, k, t, r, x, s }) => {
     origin = o || origin
     headers = h || headers
     end += n
     const value = bytes.subarray(end - n, end)
-    return { origin, position: p, value, headers, key: k, time: t, partition: r, exact: x }
+    return { origin, position: p, value, headers, key: k, time: t, partition: r, exact: x, schemas: s }
   })
   if (end !== bytes.length) throw new WireError('the values of a batch have another size than it says')
   // Shared headers are sent once, and stored with each message.

@@ -6,6 +6,7 @@
  * - `rivals.ts` reads the logs of clusters that have merged into this one.
  * - `compiler.ts` turns a schema into a `Compiled`, which `avro/`, `json/`, `protobuf/` and `pulsar.ts` implement.
  * - `registration.ts` decides about a new schema, with `identity.ts`, `compatibility.ts` and `contract.ts`.
+ * - `transfer.ts` carries schemas to and from other clusters.
  * - `values.ts` checks and decodes values. `topic/schema-gate.ts` calls it for the names that require a schema.
  */
 import { limits } from '../../base/limits.ts'
@@ -19,6 +20,7 @@ import { type Decision, Journal, type JournalParts } from './journal.ts'
 import type { ProtobufSchema } from './protobuf/protobuf.ts'
 import { type RegisterOptions, Registration, requireWritable } from './registration.ts'
 import { Rivals } from './rivals.ts'
+import { type Arrival, adopt, bundleOf } from './transfer.ts'
 import { Values, type ValuesParts } from './values.ts'
 
 export interface NamespaceSchemasParts extends JournalParts, ValuesParts {
@@ -228,6 +230,16 @@ export class NamespaceSchemas {
     if (version.format !== 'protobuf' || isBinary === (notation === 'descriptor')) return version.schema
     const compiled = (await this.#compiler.of(version, this.journal.catalog)) as ProtobufSchema
     return isBinary ? (compiled.text() ?? version.schema) : compiled.serialized()
+  }
+
+  /** Returns a version in the form that `adopt` takes in another cluster. */
+  bundleOf(version: Version): object {
+    return bundleOf(this.journal.catalog, version)
+  }
+
+  /** Rejects with `InvalidSchema`, `IncompatibleSchema` or `SchemaRefused`. */
+  adopt(bundle: unknown, arrival: Arrival): Promise<Version> {
+    return adopt(this, bundle, arrival)
   }
 
   async #skipRivalIds(): Promise<void> {

@@ -90,6 +90,18 @@ export class Values implements SchemaJudge {
     }
   }
 
+  /**
+   * Returns the version that a value's framing names. Other binary data can begin like the framing, so a value must fit
+   * a version that does not belong to `subject`.
+   */
+  async writerOf(subject: string, value: Uint8Array): Promise<Version | undefined> {
+    const version = await this.#framedIn(subject, value)
+    if (version === undefined) return undefined
+    const isSame = (each: Version): boolean => each.subject === subject && each.print === version.print
+    const own = [version, ...this.#journal.catalog.withId(version.id)].find(isSame)
+    return own ?? ((await this.decode(subject, value)) === null ? undefined : version)
+  }
+
   async #framedIn(subject: string, value: Uint8Array): Promise<Version | undefined> {
     const id = framedIdOf(value) ?? -1
     const own = this.#journal.catalog.withId(id)
