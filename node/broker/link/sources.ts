@@ -1,8 +1,9 @@
 /** Creates the objects of a link's flows, and opens, counts and forgets the sources in this cluster. */
 
 import { waitAtMost } from '../../base/async.ts'
+import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { ownPrefix } from '../../base/message/headers.ts'
+import { ownPrefix, sendHeaders } from '../../base/message/headers.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { ClusterInventory, TopicName } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
@@ -12,7 +13,9 @@ import { type LogSourceRecord, openLogSource } from '../../messaging/forward/log
 import type { Content } from '../../messaging/forward/parcel.ts'
 import { openQueueSource } from '../../messaging/forward/queue-source.ts'
 import { openTopicSource } from '../../messaging/forward/topic-source.ts'
-import { topicsOf } from '../../messaging/log/catalog/entries.ts'
+import { type LogEntry, topicsOf } from '../../messaging/log/catalog/entries.ts'
+import type { Partition } from '../../messaging/log/replica/partition.ts'
+import { PublicLogGroup } from '../../messaging/log-group/group.ts'
 import { codecOf } from '../../messaging/topic/codec.ts'
 import type { ForwardParts } from '../forward/parts.ts'
 import { forgetSubjects, openSubjectSource, prepareSubjects, type SubjectCursor } from '../forward/subject-source.ts'
@@ -32,6 +35,21 @@ const sessionOf = ({ link }: End) => `link/${link}`
 
 export function storedOf({ namespace, channel }: End): TopicName {
   return storedNameOf(namespace, channel.names[0] as string) as TopicName
+}
+
+/** Whether the flow names a queue that lends no messages. A link copies such a stream as it copies a log. */
+export function isStream({ queues }: ForwardParts, end: End): boolean {
+  return end.channel.kind === 'queue' && queues.rules.catalog.rulesOf(storedOf(end))?.isStream === true
+}
+
+function isReadByGroup(parts: ForwardParts, end: End): boolean {
+  return end.channel.kind === 'log' || isStream(parts, end)
+}
+
+/** Returns the log of a log or a queue. */
+function logOf({ logs }: ForwardParts, end: End): LogEntry | undefined {
+  const name = storedOf(end)
+  return end.channel.kind === 'log' ? logs.entries.find(name) : logs.queues.catalog.find(name)?.entry
 }
 
 /** Creates a missing queue or log. A source queue has no limit on deliveries. */
@@ -58,10 +76,10 @@ export async function prepareSource(parts: ForwardParts, end: End, wanted: () =>
     const source = await openTopicSource(topics, name, cursorOf(end)).catch(expecting('SubscriptionInUse'))
     return void (await source?.close())
   }
-  const log = kind === 'log' ? logs.entries.find(name) : logs.queues.catalog.find(name)?.entry
+  const log = logOf(parts, end)
   // A backup must have the names of the records, even if it is taken before the first connection.
   await Promise.all((log ? topicsOf(log) : []).map((topic) => logs.origins.upTo(topic, -1)))
-  if (kind === 'log' && log !== undefined) await groupOf(parts, end).beginAtEarliest(topicsOf(log))
+  if (isReadByGroup(parts, end) && log !== undefined) await groupOf(parts, end).beginAtEarliest(topicsOf(log))
 }
 
 /** Makes the source send its copies again, for a site that has none of them. The backlog of subjects stays. */
@@ -70,7 +88,7 @@ export async function rewindSource(parts: ForwardParts, end: End, wanted: () => 
   if (kind === 'subject') return prepareSubjects(parts, { ...subjectCursorOf(end, wanted), retainedFor: 'all' })
   if (kind === 'topic') await forgetSource(parts, end)
   await prepareSource(parts, end, wanted)
-  if (kind === 'log') await groupOf(parts, end).seek('earliest')
+  if (isReadByGroup(parts, end)) await groupOf(parts, end).seek('earliest')
 }
 
 export async function openSource(
@@ -92,12 +110,13 @@ export async function openSource(
       return openLogSource({ id, group: groupOf(parts, end), origins: logs.origins, contentOf })
     }
     case 'queue': {
-      const {
-        origins,
-        queues: { catalog },
-      } = logs
+      const { origins } = logs
+      const log = isStream(parts, end) ? logOf(parts, end) : undefined
+      if (log !== undefined)
+        return openLogSource({ id: log.id, group: groupOf(parts, end), origins, contentOf: streamContentOf })
       const open = (queue: TopicName) => queues.openWithCurrentSettings(queue)
-      return openQueueSource({ clock, leases, origins, catalog, open }, { name, flow: `${end.link}/${name}` }, run)
+      const own = { clock, leases, origins, catalog: logs.queues.catalog, open, isStream: () => isStream(parts, end) }
+      return openQueueSource(own, { name, flow: `${end.link}/${name}` }, run)
     }
   }
 }
@@ -106,7 +125,7 @@ export async function forgetSource(parts: ForwardParts, end: End): Promise<void>
   const [{ kind }, name] = [end.channel, storedOf(end)]
   if (kind === 'subject') await forgetSubjects(parts, end.namespace, sessionOf(end))
   else if (kind === 'topic') await parts.topics.topic(name, codecOf('bytes')).deleteSubscription(cursorOf(end))
-  else if (kind === 'log' && parts.logs.entries.find(name) !== undefined) await groupOf(parts, end).delete()
+  else if (isReadByGroup(parts, end) && logOf(parts, end) !== undefined) await groupOf(parts, end).delete()
 }
 
 type Backlogs = Pick<ClusterInventory, 'queues' | 'subscriptions' | 'sessions'>
@@ -126,23 +145,29 @@ export function backlogsIn(
   return async (end) => {
     const { kind, id: channel } = end.channel
     const place = kind === 'subject' ? `${end.namespace} ${sessionOf(end)}` : storedOf(end)
-    const { backlog, oldestAgeMs } =
-      all.get(`${kind} ${place}${kind === 'topic' || kind === 'log' ? ` ${cursorOf(end)}` : ''}`) ?? {}
-    const asking =
-      kind === 'log'
-        ? groupOf(parts, end)
-            .status()
-            .catch(expecting(...operatingErrors))
-        : undefined
+    const listed = all.get(`${kind} ${place}${kind === 'topic' || kind === 'log' ? ` ${cursorOf(end)}` : ''}`)
+    // A stream also counts the messages that the link has sent.
+    const { backlog, oldestAgeMs } = (isStream(parts, end) ? undefined : listed) ?? {}
+    const group = isReadByGroup(parts, end) ? groupOf(parts, end) : undefined
+    const asking = group?.status().catch(expecting(...operatingErrors))
     const status = asking && (await waitAtMost(parts.steady, limits.forwardSlowMs, asking))
     const missed = status?.partitions.reduce((sum, { missed }) => sum + missed, 0)
     return { channel, backlog: backlog ?? status?.lag, oldestAgeMs, missed: missed || undefined }
   }
 }
 
-function groupOf({ logs }: ForwardParts, end: End) {
+function groupOf(parts: ForwardParts, end: End): PublicLogGroup<Uint8Array> {
+  const { logs } = parts
+  const name = storedOf(end)
   const options = { maxReceives: 0, leaseMs: limits.forwardLeaseMs, from: 'earliest' } as const
-  return logs.log<Uint8Array>(storedOf(end), { codec: 'bytes' }).group(cursorOf(end), options)
+  if (end.channel.kind === 'log') return logs.log<Uint8Array>(name, { codec: 'bytes' }).group(cursorOf(end), options)
+  const find = async (): Promise<LogEntry> => {
+    const log = logOf(parts, end)
+    if (log === undefined) throw new GrapevineError('NoLog', `stream ${name} was deleted`, { log: name })
+    return log
+  }
+  const startOf = (copy: Partition, time: Date): Promise<number> => logs.reads.startOf(copy, time)
+  return new PublicLogGroup(name, cursorOf(end), options, { logs, codec: codecOf('bytes'), find, startOf })
 }
 
 /** A wider filter stays in the session after the flow was narrowed, because the backlog belongs to that filter. */
@@ -172,6 +197,12 @@ function contentOf(record: LogSourceRecord): Content {
   const own = hasOwn ? Object.entries(record.headers).filter(([name]) => name.startsWith(ownPrefix)) : []
   const kept = { key: textOf(exact.key), isNull: exact.value === null, headers: all }
   return { value, headers: hasOwn ? Object.fromEntries(own) : noHeaders, time, partition, exact: kept }
+}
+
+/** A message of a stream expires only by the stream's retention, and the destination has its own. */
+function streamContentOf({ value, key, headers }: LogSourceRecord): Content {
+  const { [sendHeaders.expires]: expires, ...others } = headers
+  return { value, key, headers: expires === undefined ? headers : others }
 }
 
 const noHeaders = {}

@@ -8,7 +8,7 @@ import { isLogFeed } from '../../base/wire/topic.ts'
 import type { QueueLogs } from '../lending/catalog.ts'
 import type { DeliveredRecord } from '../lending/client/delivered-record.ts'
 import type { PublicQueue } from '../queue/queue.ts'
-import { FlowBlocked, pause, type Source } from './forwarder.ts'
+import { FlowBlocked, FlowInterrupted, pause, type Source } from './forwarder.ts'
 import type { Origins } from './origins.ts'
 import type { Parcel } from './parcel.ts'
 import type { Leases } from './task-leases.ts'
@@ -19,6 +19,8 @@ export interface QueueSourceParts {
   readonly origins: Origins
   readonly catalog: QueueLogs
   open(name: TopicName): Promise<PublicQueue<Uint8Array>>
+  /** A queue's settings can arrive after its log, and a stream would never hand out a message. */
+  isStream(): boolean
 }
 
 type Delivered = DeliveredRecord<Uint8Array>
@@ -79,6 +81,7 @@ class QueueSource implements Source<Taken> {
   }
 
   async take(max: number): Promise<Taken[]> {
+    if (this.#parts.isStream()) throw new FlowInterrupted('the queue has become a stream')
     const receiving = this.#receive(max)
     this.#receiving = receiving.catch(awaitedElsewhere)
     const records = await receiving

@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert'
 import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
-import { collect, drain, link, linked, numbers, reaches, recordsOf, summaryOf, valuesOf } from './kit.ts'
+import { collect, createStream, drain, link, linked, numbers, reaches, recordsOf, summaryOf, valuesOf } from './kit.ts'
 
 const test = suite('link flows')
 const sendAll = (queue, values, options = () => ({})) => Promise.all(values.map((n) => queue.send(n, options(n))))
@@ -170,6 +170,40 @@ test('retention that overtakes the flow of a log is counted', () =>
     await site.restart()
     await world.until(async () => (await summaryOf(hub)).flows[0].missed === 7)
     await world.until(async () => String(valuesOf(await recordsOf(site, 'prices'))) === '7,8,9')
+  }))
+
+test('a stream is copied once and in order, through a lost confirmation and crashes', () =>
+  linked({ hubs: 3 }, async (world, hubs, [site]) => {
+    const [hub] = hubs
+    await createStream(hub, 'history', { expiresMs: 600_000 })
+    await sendAll(hub.queue('history'), numbers(20))
+    await link(world, hub, site, { out: ['queue:history'] })
+    await world.until(async () => (await site.queue('history').stats()).records === 20)
+    for (const peer of hubs) await world.cut(site, peer, { oneWay: true })
+    await sendAll(hub.queue('history'), numbers(20, 20))
+    await world.sleep(1_000)
+    assert.is((await summaryOf(hub)).flows[0].backlog, 20)
+    await Promise.all([...hubs, site].map((peer) => peer.crash('power')))
+    await world.heal()
+    await Promise.all([...hubs, site].map((peer) => peer.restart()))
+    await world.until(async () => (await summaryOf(hub))?.flows[0].backlog === 0)
+    assert.is((await hub.queue('history').stats()).records, 40)
+    const copies = await drain(site, 'history')
+    assert.equal([valuesOf(copies), copies[0].headers['grapevine-expires']], [numbers(40), undefined])
+  }))
+
+test("what a stream's retention has removed is counted", () =>
+  linked({}, async (world, [hub], [site]) => {
+    await createStream(hub, 'history', { expiresMs: 10_000 })
+    await link(world, hub, site, { out: ['queue:history'] })
+    await site.crash()
+    await reaches(world, hub, 'offline')
+    await sendAll(hub.queue('history'), numbers(7))
+    await world.sleep(120_000)
+    await site.restart()
+    await hub.queue('history').send(7)
+    await world.until(async () => (await summaryOf(hub)).flows[0].missed === 7)
+    assert.equal(valuesOf(await drain(site, 'history')), [7])
   }))
 
 test('a rate limit slows a link, and loses nothing', () =>

@@ -1,4 +1,5 @@
 /** Hubs and sites in the simulator. */
+import { applyDefinitions } from '../../../node/index.ts'
 import { simulate } from '../../../sim/index.ts'
 
 /** Starts a hub and a site, and passes the peers of each to `story`. */
@@ -16,6 +17,11 @@ export async function link(world, hub, site, flows, name = 'shop') {
   await site.links.join(invite)
   await reaches(world, site, 'connected', name)
   return invite
+}
+
+export function createStream(peer, name, rules = {}) {
+  const definitions = { queues: [{ name, isStream: true, maxReceives: 0, deadLetter: 'drop', ...rules }] }
+  return new Promise((resolve) => peer.run((inside) => resolve(applyDefinitions({ peer: inside, definitions }))))
 }
 
 export const summaryOf = async (peer, name = 'shop') => (await peer.links.list()).find((each) => each.name === name)
