@@ -8,6 +8,7 @@ export function pushFindings({ storedName, push }: InventoryQueue): Finding[] {
   const advice = {
     'not-allowed': `Restart at least one peer with \`grapevine up --allow-push ${shellWord(new URL(push.url).hostname)}\`. If that host has a private address, allow the address too. The messages wait meanwhile.`,
     forbidden: 'Give the permission back, or set the push again as another user. The messages wait meanwhile.',
+    gone: `Set the push again, or end it with ${commandText('queue unpush', [storedName])}. The messages wait meanwhile.`,
     failing: `Repair the endpoint. To keep the messages from using up their attempts, run ${commandText('queue pause', [storedName])}.`,
   }[push.state]
   return [wrong(`push-${push.state}`, `Queue ${storedName} is not reaching ${push.url}: ${push.problem}.`, advice)]

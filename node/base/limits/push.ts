@@ -14,8 +14,12 @@ export const pushLimits = {
   pushTimeoutMsMax: 300 * second,
   /** How long a message stays hidden beyond the time for its attempt, so that the outcome can be stored. Guess. */
   pushSettleMs: 5 * second,
-  /** The first back-off in a queue without `backoffMs`. Five attempts then span one to three minutes. Guess. */
+  /** The first back-off in a queue without `backoffMs`. Guess. */
   pushBackoffMs: 10 * second,
+  /** The attempts in a queue without `maxReceives`. With the default back-off, they span one to two days. */
+  pushAttempts: 200,
+  /** How long a replaced secret still signs, so that the endpoint can change to the new secret. As at Svix. */
+  pushOldSecretMs: 86_400 * second,
   /** A longer `Retry-After` counts as this long, so that an endpoint cannot hide a message for good. */
   pushRetryAfterMsMax: 3_600 * second,
   /** The bytes that a peer reads of an answer's body. It then closes the connection, and the status decides. */

@@ -5,7 +5,7 @@ import type { PeerId } from './common.ts'
 export interface PushOptions {
   /**
    * The key that signs the requests: `whsec_`, followed by 24 to 64 bytes in base64. Default: the secret of the queue's
-   * present push, or else a new secret.
+   * present push, or else a new secret. A replaced secret signs the requests too, for another day.
    */
   secret?: string | undefined
   /** The number of requests that each peer has open at a time, from 1 to 100. Default: 8. */
@@ -25,8 +25,9 @@ export interface PushStatus {
    * - `failing`: the latest attempt failed.
    * - `not-allowed`: no running peer may call the endpoint, so the messages wait. See `PeerOptions.allowPush`.
    * - `forbidden`: the user who set the push may no longer read the messages, so they wait.
+   * - `gone`: the endpoint has answered with status 410, so the messages wait until the push is set again.
    */
-  state: 'active' | 'failing' | 'not-allowed' | 'forbidden'
+  state: 'active' | 'failing' | 'not-allowed' | 'forbidden' | 'gone'
   /** Why the push is not active. */
   problem?: string | undefined
   /** The running peers that may call the endpoint. They share the messages. */

@@ -2,13 +2,13 @@
 import { z } from 'zod'
 import { limits } from '../../base/limits.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
-import { storedPush } from '../../messaging/push/settings.ts'
+import { storedPush, streamError } from '../../messaging/push/settings.ts'
 import { type DefinitionParts, inNamespace, type Kind, kindOf, requireDefined, storedOf, text } from './kind.ts'
 
 const push = z.strictObject({
   ...inNamespace,
   queue: text,
-  ...storedPush.shape,
+  ...storedPush.omit({ replaced: true }).shape,
   secret: storedPush.shape.secret.optional(),
 })
 
@@ -18,13 +18,13 @@ export function pushKinds({ pushes, queues }: DefinitionParts): Record<string, K
       id: ['namespace', 'queue'],
       defaults: { concurrency: limits.pushConcurrency, timeoutMs: limits.pushTimeoutMs },
       list: () =>
-        pushes.all().map(([stored, settings]) => ({
+        pushes.all().map(([stored, { replaced: _, ...settings }]) => ({
           namespace: namespaceOf(stored),
           queue: queues.rules.catalog.nameOf(stored),
           ...settings,
         })),
       check({ namespace, queue }, current, lookup) {
-        requireDefined(lookup, 'queues', { namespace, name: queue }, 'queue')
+        if (requireDefined(lookup, 'queues', { namespace, name: queue }, 'queue').isStream) throw streamError(queue)
         if (current === undefined) pushes.requireRoom()
       },
       put: ({ namespace, queue, ...settings }) => pushes.set(storedOf(namespace, queue), settings),

@@ -21,6 +21,8 @@ export interface PusherParts extends EndpointParts {
   clock: Clock
   random: Random
   isForbidden(): boolean
+  /** Stops the push on all peers. */
+  onGone(): Promise<void>
 }
 
 type Delivered = DeliveredRecord<Uint8Array>
@@ -76,7 +78,9 @@ export class Pusher {
     if (this.#isStopped || isForbidden()) return
     const queue = await queues.openWithCurrentSettings(this.#queue)
     if (this.#isStopped) return
-    const consumer = queue.consume({ concurrency: this.settings.concurrency ?? limits.pushConcurrency })
+    const { concurrency = limits.pushConcurrency, sns } = this.settings
+    // The default of `maxReceives` would end a webhook's attempts within minutes.
+    const consumer = queue.consume({ concurrency }, undefined, sns === undefined ? 'unlimited' : undefined)
     this.#consumer = consumer
     this.#onIdle = undefined
     for await (const record of consumer) {
@@ -90,16 +94,18 @@ export class Pusher {
 
   async #deliver(record: Delivered): Promise<void> {
     const { clock, steady } = this.#parts
-    const { sns, secret, timeoutMs = limits.pushTimeoutMs } = this.settings
+    const { sns, timeoutMs = limits.pushTimeoutMs } = this.settings
     if (!(await this.#mayDeliver())) return this.#giveBack(record)
     if (record.visibilityMs < timeoutMs + limits.pushSettleMs) await record.extend(timeoutMs + limits.pushSettleMs)
     const { value, headers: own } = unpackContent(record)
     const message = { value, headers: own, feed: record.feed, index: record.index, attempt: record.attempt }
-    const headers = sns === undefined ? webhookHeadersOf(message, secret, clock.now()) : snsHeadersOf(message, sns)
+    const headers =
+      sns === undefined ? webhookHeadersOf(message, this.settings, clock.now()) : snsHeadersOf(message, sns)
     const outcome = await this.#endpoint.post({ headers, body: value }, timeoutMs)
     this.latest = { ...outcome, at: steady.now() }
     if (outcome.kind === 'accepted') return record.ack()
     if (outcome.kind === 'refused') return this.#giveBack(record)
+    if (outcome.status === 410 && sns === undefined) return this.#onGone(record)
     const delayMs = this.#delayMsOf(message, outcome.status)
     // As at Amazon, a confirmation never becomes a dead letter.
     if (delayMs === undefined) return isConfirmation(message) ? record.ack() : record.reject()
@@ -114,6 +120,15 @@ export class Pusher {
     return isFresh === true && this.#consumer !== undefined && !isForbidden()
   }
 
+  /** If the stop cannot be stored, the push resumes, and the next answer tries again. */
+  async #onGone(record: Delivered): Promise<void> {
+    const { onGone, steady } = this.#parts
+    this.#pause()
+    // A push that was set again meanwhile must not be stopped by an answer to the earlier push.
+    if (!this.#isStopped) await onGone().catch(steady.tasks.reporting('stop a push', operatingErrors))
+    record.returnUnused()
+  }
+
   #giveBack(record: Delivered): void {
     this.#pause()
     record.returnUnused()
@@ -122,7 +137,6 @@ export class Pusher {
   #delayMsOf({ attempt }: Attempt, status: number | undefined): number | undefined {
     const [{ queues, random }, { sns }] = [this.#parts, this.settings]
     if (sns !== undefined) return snsDelayMsOf(sns, attempt, status)
-    const delayMs = webhookDelayMsOf(queues.rules.catalog.rulesOf(this.#queue) ?? noRules, attempt, random)
-    return Math.min(delayMs, limits.groupExtendMsMax)
+    return webhookDelayMsOf(queues.rules.catalog.rulesOf(this.#queue) ?? noRules, attempt, random)
   }
 }

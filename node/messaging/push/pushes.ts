@@ -8,6 +8,7 @@
  * - `status.ts` asks the peers why a push is stuck.
  */
 
+import { hash } from 'node:crypto'
 import { optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Timer, Web } from '../../base/ports.ts'
@@ -20,10 +21,12 @@ import { deletedQueueOf } from '../../cluster/registry/topics.ts'
 import type { QueuePushes } from '../queue/queue.ts'
 import { Destinations } from './destinations.ts'
 import { Pusher, type PusherParts } from './pusher.ts'
-import { checkPush, type PushSettings, secretPrefix, storedPush } from './settings.ts'
-import { pushReports, type Question, type Report, type SurveyParts, statusOf, survey } from './status.ts'
+import { checkPush, type PushSettings, secretPrefix, storedPush, streamError } from './settings.ts'
+import { type Obstacle, pushReports, type Question, type Report, type SurveyParts, statusOf, survey } from './status.ts'
 
-export interface PushesOptions extends SurveyParts, Omit<PusherParts, 'web' | 'destinations' | 'isForbidden'> {
+export interface PushesOptions
+  extends SurveyParts,
+    Omit<PusherParts, 'web' | 'destinations' | 'isForbidden' | 'onGone'> {
   queueRegistry: QueueRegistry
   web: Web | undefined
   /** See `PeerOptions.allowPush`. */
@@ -32,6 +35,8 @@ export interface PushesOptions extends SurveyParts, Omit<PusherParts, 'web' | 'd
 }
 
 const pushEntry = 'push'
+/** The hash of a URL that has answered with 410. It is a separate entry, so that it undoes no change of the push. */
+const goneEntry = 'push-gone'
 
 export class Pushes implements QueuePushes {
   readonly #options: PushesOptions
@@ -58,7 +63,8 @@ export class Pushes implements QueuePushes {
 
   onEntry(entry: Entry): void {
     const setting = queueSettingOf(entry)
-    const queue = setting?.about === pushEntry ? setting.queue : deletedQueueOf(entry)
+    const isOwn = setting?.about === pushEntry || setting?.about === goneEntry
+    const queue = isOwn ? setting.queue : deletedQueueOf(entry)
     if (queue !== undefined) this.#update(queue)
   }
 
@@ -79,6 +85,7 @@ export class Pushes implements QueuePushes {
 
   async push(queue: TopicName, url: string, options: PushOptions, user?: string): Promise<Push> {
     await this.#options.view.lookUp()
+    if (this.#isStream(queue)) throw streamError(nameOf(queue))
     const owner = user === undefined ? undefined : { user, reads: nameOf(queue) }
     const settings = await this.set(queue, { ...checkPush(url, options), owner })
     const [status] = await this.#statusesOf([[queue, settings]])
@@ -87,13 +94,16 @@ export class Pushes implements QueuePushes {
 
   /** Without a secret, the push keeps its present secret or gets a new one. Rejects with `RegistryFull`. */
   async set(queue: TopicName, wanted: Omit<PushSettings, 'secret'> & PushOptions): Promise<PushSettings> {
-    const { queueRegistry, random } = this.#options
+    const { queueRegistry, random, clock } = this.#options
     const known = this.settingsOf(queue)
     if (known === undefined) this.requireRoom()
     const secret = wanted.secret ?? known?.secret ?? secretPrefix + Buffer.from(random.bytes(32)).toString('base64')
-    const settings = storedPush.parse({ ...wanted, secret })
+    const isChange = known !== undefined && known.secret !== secret
+    const replaced = isChange ? { secret: known.secret, until: clock.now() + limits.pushOldSecretMs } : known?.replaced
+    const settings = storedPush.parse({ ...wanted, secret, replaced })
     const text = JSON.stringify(settings)
     if (text !== JSON.stringify(known)) await queueRegistry.set(queue, pushEntry, text)
+    if (queueRegistry.get(queue, goneEntry)) await queueRegistry.set(queue, goneEntry, '')
     return settings
   }
 
@@ -134,7 +144,7 @@ export class Pushes implements QueuePushes {
   async #statusesOf(pushes: [TopicName, PushSettings][]): Promise<PushStatus[]> {
     const questions = pushes.map(([queue, { url }]) => ({ queue, origin: new URL(url).origin }))
     const reports = await survey(this.#options, questions)
-    return pushes.map(([queue, each], at) => statusOf(each, reports[at] ?? [], this.#isForbidden(queue, each)))
+    return pushes.map(([queue, each], at) => statusOf(each, reports[at] ?? [], this.#obstacleOf(queue, each)))
   }
 
   #reportOn({ queue, origin }: Question): Report {
@@ -144,6 +154,27 @@ export class Pushes implements QueuePushes {
       problem: latest?.kind === 'accepted' ? undefined : latest?.problem,
       ageMs: latest && this.#options.steady.now() - latest.at,
     }
+  }
+
+  #obstacleOf(queue: TopicName, settings: PushSettings): Obstacle | undefined {
+    if (this.#isStream(queue)) return 'stream'
+    if (this.#isGone(queue, settings)) return 'gone'
+    return this.#isForbidden(queue, settings) ? 'forbidden' : undefined
+  }
+
+  #isStream(queue: TopicName): boolean {
+    return this.#options.queues.rules.catalog.rulesOf(queue)?.isStream === true
+  }
+
+  #isGone(queue: TopicName, { url }: PushSettings): boolean {
+    return this.#options.queueRegistry.get(queue, goneEntry) === hash('sha256', url)
+  }
+
+  async #onGone(queue: TopicName, { url }: PushSettings): Promise<void> {
+    // A write would create a deleted queue again.
+    await this.#options.view.lookUp()
+    if (this.settingsOf(queue)?.url === url)
+      await this.#options.queueRegistry.set(queue, goneEntry, hash('sha256', url))
   }
 
   #isForbidden(queue: TopicName, { owner }: PushSettings): boolean {
@@ -157,12 +188,16 @@ export class Pushes implements QueuePushes {
 
   #update(queue: TopicName): void {
     const { web, clock } = this.#options
-    const [running, settings] = [this.#running.get(queue), this.#isOpen ? this.#current(queue) : undefined]
+    const running = this.#running.get(queue)
+    const current = this.#isOpen ? this.#current(queue) : undefined
+    const settings = current === undefined || this.#isGone(queue, current) ? undefined : current
     if (JSON.stringify(settings) === JSON.stringify(running?.pusher.settings)) return
     this.#end(queue)
     if (web === undefined || settings === undefined || !this.#destinations.allows(new URL(settings.url))) return
     const isForbidden = () => this.#isForbidden(queue, settings)
-    const pusher = new Pusher(queue, settings, { ...this.#options, web, destinations: this.#destinations, isForbidden })
+    const onGone = () => this.#onGone(queue, settings)
+    const parts = { ...this.#options, web, destinations: this.#destinations, isForbidden, onGone }
+    const pusher = new Pusher(queue, settings, parts)
     const until = settings.sns?.until
     const ending = until === undefined ? undefined : clock.after(until - clock.now(), () => this.#end(queue))
     this.#running.set(queue, { pusher, ending })

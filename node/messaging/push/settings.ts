@@ -1,6 +1,6 @@
 /** The settings of a push, as the registry stores them, and the checks of what a caller gives. */
 import { z } from 'zod'
-import { optionError } from '../../base/errors.ts'
+import { type GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { PushOptions } from '../../base/types.ts'
 import { checkObject, checkOptions } from '../../base/validate.ts'
@@ -55,6 +55,8 @@ export const storedPush = z.object({
   url: z.string().refine(isEndpoint, 'it is not an http or https URL'),
   ...pushOptions.shape,
   secret: pushOptions.shape.secret.unwrap(),
+  /** The secret that `secret` has replaced. It signs too, until the given time. */
+  replaced: z.object({ secret: pushOptions.shape.secret.unwrap(), until: z.number() }).optional(),
   /** The push waits while this user lacks the permission `read` on the name `reads`. */
   owner: z.object({ user: z.string(), reads: z.string() }).optional(),
   /** Set for an HTTP subscription of SNS. Its secret signs nothing. The subscription's tokens derive from it. */
@@ -62,6 +64,13 @@ export const storedPush = z.object({
 })
 export type PushSettings = z.infer<typeof storedPush>
 export type SnsSettings = z.infer<typeof storedSns>
+
+export function streamError(queue: string): GrapevineError<'InvalidOption'> {
+  return optionError(
+    'queue',
+    `${queue} is a stream, which cannot be pushed: send its messages to a queue too, and push that`,
+  )
+}
 
 /** Throws `InvalidOption`. The message quotes no value, because the URL can be a secret too. */
 export function checkPush(url: string, options: PushOptions): PushOptions & { url: string } {

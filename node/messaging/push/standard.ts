@@ -10,7 +10,7 @@ import type { Headers } from '../../base/types.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
 import { backoffMsOf, type Rules } from '../lending/rules.ts'
-import { keyOf } from './settings.ts'
+import { keyOf, type PushSettings } from './settings.ts'
 
 export interface Attempt extends Content {
   readonly feed: string
@@ -21,10 +21,13 @@ export interface Attempt extends Content {
 const unsafeInText = /[^ -~]|%|^ | $/gu
 const mediaType = /^[\w.+-]{1,127}\/[\w.+-]{1,127}( ?;[ -~]{0,255})?$/
 
-export function webhookHeadersOf(message: Attempt, secret: string, now: number): Record<string, string> {
+export function webhookHeadersOf(message: Attempt, settings: PushSettings, now: number): Record<string, string> {
   const { feed, index, attempt, value, headers } = message
   const [id, timestamp] = [`msg_${feed}_${index}`, String(Math.floor(now / 1_000))]
-  const signature = createHmac('sha256', keyOf(secret)).update(`${id}.${timestamp}.`).update(value).digest('base64')
+  const { secret, replaced } = settings
+  const secrets = replaced !== undefined && now < replaced.until ? [secret, replaced.secret] : [secret]
+  const signatureOf = (each: string): string =>
+    `v1,${createHmac('sha256', keyOf(each)).update(`${id}.${timestamp}.`).update(value).digest('base64')}`
   const [subject, encoding] = [headers[subjectHeaders.name], standardProperty(headers, 'contentEncoding') ?? '']
   return {
     ...forwarded(headers),
@@ -36,7 +39,7 @@ export function webhookHeadersOf(message: Attempt, secret: string, now: number):
     'grapevine-attempt': String(attempt),
     'webhook-id': id,
     'webhook-timestamp': timestamp,
-    'webhook-signature': `v1,${signature}`,
+    'webhook-signature': secrets.map(signatureOf).join(' '),
   }
 }
 
@@ -64,8 +67,11 @@ function contentTypeOf({ value, headers }: Content): string {
   return jsonOf(value) === undefined ? 'text/plain; charset=utf-8' : 'application/json'
 }
 
-export function webhookDelayMsOf(rules: Rules, attempt: number, random: Random): number {
-  return backoffMsOf({ ...rules, backoffMs: rules.backoffMs || limits.pushBackoffMs }, attempt, random)
+/** Returns undefined if the message gets no further attempt. The queue itself applies its `maxReceives`. */
+export function webhookDelayMsOf(rules: Rules, attempt: number, random: Random): number | undefined {
+  if (rules.maxReceives === undefined && attempt >= limits.pushAttempts) return undefined
+  const delayMs = backoffMsOf({ ...rules, backoffMs: rules.backoffMs || limits.pushBackoffMs }, attempt, random)
+  return Math.min(delayMs, limits.groupExtendMsMax)
 }
 
 /** `Retry-After` holds seconds or a date. Returns 0 for any other text. */

@@ -41,13 +41,19 @@ export async function survey({ calls, steady, peers }: SurveyParts, questions: Q
   return reports
 }
 
-export function statusOf(settings: PushSettings, reports: readonly PeerReport[], isForbidden: boolean): PushStatus {
+/** What keeps all peers from delivering. */
+export type Obstacle = 'forbidden' | 'gone' | 'stream'
+
+export function statusOf(settings: PushSettings, reports: readonly PeerReport[], obstacle?: Obstacle): PushStatus {
   const { concurrency = limits.pushConcurrency, timeoutMs = limits.pushTimeoutMs, owner } = settings
   const url = new URL(settings.url)
   url.password &&= '****'
   const allowed = reports.filter(({ isAllowed }) => isAllowed)
   const status = { url: url.href, concurrency, timeoutMs, peers: allowed.map(({ peer }) => peer).sort() }
-  if (isForbidden) return { ...status, state: 'forbidden', problem: `user ${owner?.user} may not read ${owner?.reads}` }
+  if (obstacle === 'gone') return { ...status, state: 'gone', problem: 'the endpoint answered with status 410' }
+  if (obstacle === 'stream') return { ...status, state: 'failing', problem: 'a stream cannot be pushed' }
+  if (obstacle === 'forbidden')
+    return { ...status, state: 'forbidden', problem: `user ${owner?.user} may not read ${owner?.reads}` }
   const tried = (allowed.length > 0 ? allowed : reports).filter(({ ageMs }) => ageMs !== undefined)
   const problem = tried.sort((a, b) => (a.ageMs ?? 0) - (b.ageMs ?? 0))[0]?.problem
   if (allowed.length === 0)

@@ -314,10 +314,10 @@ export class PublicQueue<T> implements Queue<T> {
   }
 
   /** A gateway passes the `seat` that it has taken with `Consumers.enter`. */
-  consume(options: ConsumeOptions = {}, seat?: Seat): LogConsumer<T> {
+  consume(options: ConsumeOptions = {}, seat?: Seat, defaults?: Seat['defaults']): LogConsumer<T> {
     const { codec, queues, clock } = this.#parts
     checkConsumeOptions(options)
-    const own = seat ?? queues.rules.consumers.enter(this.name, false)
+    const own = seat ?? { ...queues.rules.consumers.enter(this.name, false), ...(defaults && { defaults }) }
     const parts = { codec, clock, seat: own, queue: this.#current, open: () => this.open() }
     return queues.logs.consume<T>(this.name, { ...parts, flow: seat === undefined ? this.flow : undefined }, options)
   }

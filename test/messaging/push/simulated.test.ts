@@ -1,11 +1,15 @@
 /** Pushes on three simulated peers. The endpoints and their addresses exist only in the simulator. */
+import { createHmac } from 'node:crypto'
 import * as assert from 'uvu/assert'
 import { findingsOf } from '../../../node/base/diagnosis/diagnosis.ts'
+import { webhookDelayMsOf } from '../../../node/messaging/push/standard.ts'
 import { simulate } from '../../../sim/index.ts'
+import { createStream } from '../../broker/link/kit.ts'
 import { suite } from '../../helper/suite.ts'
 
 const test = suite('messaging/push/simulated')
 const slow = { deadlineMs: 120_000 }
+const dayMs = 86_400_000
 const url = 'https://shop.test/hook'
 
 /** Runs a story with the endpoint `shop.test`, whose `answer` the story can replace. */
@@ -62,7 +66,7 @@ test(
   'failures back off, wait for Retry-After, and end as a dead letter that doctor explains',
   () =>
     withShop({ peers: 1 }, async (world, shop) => {
-      const queue = world.peers[0].queue('orders')
+      const queue = world.peers[0].queue('orders', { maxReceives: 5 })
       await queue.push(url)
       shop.reply = () => (shop.requests.length === 1 ? { status: 429, retryAfter: '100' } : 500)
       await queue.send(1)
@@ -142,6 +146,68 @@ test(
     }),
   slow,
 )
+
+test('by default, the attempts go on for over a day, and end as a dead letter', () =>
+  withShop({ peers: 1 }, async (world, shop) => {
+    const queue = world.peers[0].queue('orders', { backoffMs: 10, backoffMaxMs: 10 })
+    await queue.push(url)
+    shop.reply = () => 503
+    await queue.send(1)
+    await world.until(async () => (await queue.stats()).dead === 1)
+    const shortestMs = shop.requests.map((_, at) => webhookDelayMsOf({}, at + 1, { float: () => 0 }) ?? 0)
+    assert.ok(shortestMs.reduce((sum, ms) => sum + ms) > dayMs)
+  }))
+
+test('status 410 stops the push on all peers and through restarts, until it is set again', () =>
+  withShop({}, async (world, shop) => {
+    const queue = () => world.peers[0].queue('orders', { maxReceives: 1 })
+    await queue().push(url)
+    shop.reply = () => 410
+    await queue().send(1)
+    await world.until(async () => (await queue().pushStatus()).state === 'gone')
+    await world.sleep(1_000)
+    for (const peer of world.peers) await peer.crash()
+    for (const peer of world.peers) await peer.restart()
+    await world.connected()
+    await queue().send(2)
+    await world.sleep(60_000)
+    assert.is(shop.requests.length, 1)
+    assert.match((await pushFindingsOf(world.peers[1]))[0], /^push-gone: .*410/)
+    shop.reply = () => 200
+    assert.is((await queue().push(url)).state, 'active')
+    await world.until(() => shop.requests.length === 3)
+    assert.is((await queue().stats()).dead, 0)
+  }))
+
+test('a replaced secret signs too, for a day', () =>
+  withShop({ peers: 1, limitMs: 3 * dayMs }, async (world, shop) => {
+    const [peer] = world.peers
+    const { secret: old } = await peer.queue('orders').push(url)
+    const secret = `whsec_${Buffer.alloc(24, 7).toString('base64')}`
+    await peer.queue('orders').push(url, { secret })
+    await peer.queue('orders').push(url, { concurrency: 2 })
+    for (const secrets of [[secret, old], [secret]]) {
+      await peer.queue('orders').send(1)
+      await world.until(() => shop.requests.length > 0)
+      const { id, body, headers } = shop.requests.pop()
+      const signatureOf = (each) =>
+        createHmac('sha256', Buffer.from(each.slice(6), 'base64'))
+          .update(`${id}.${headers['webhook-timestamp']}.${body}`)
+          .digest('base64')
+      assert.is(headers['webhook-signature'], secrets.map((each) => `v1,${signatureOf(each)}`).join(' '))
+      await world.sleep(1_000)
+      await peer.crash()
+      await world.sleep(dayMs)
+      await peer.restart()
+    }
+  }))
+
+test('a push of a stream is refused', () =>
+  withShop({ peers: 1 }, async ({ peers: [peer] }) => {
+    await createStream(peer, 'history')
+    const error = await peer.queue('history').push(url).catch(Object)
+    assert.equal([error.code, await peer.queue('history').pushStatus()], ['InvalidOption', undefined])
+  }))
 
 test('a request names the subject of a bound message, and an encoding that HTTP knows', () =>
   withShop({}, async (world, shop) => {
