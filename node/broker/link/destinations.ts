@@ -17,17 +17,27 @@ import type { ForwardParts } from '../forward/parts.ts'
 import type { SubjectLogs } from '../forward/subject-logs.ts'
 import { retainedOrigin } from '../forward/subject-source.ts'
 import { filterCovers } from './flows.ts'
+import { type Layout, layOutLog, layOutTopic } from './layout.ts'
+import type { Paths } from './paths.ts'
 import { create, type End, storedOf } from './sources.ts'
 
 export interface LinkParts extends ForwardParts {
   readonly subjectLogs: SubjectLogs
 }
 
+/** The receiving end of one run. */
+interface Entrance extends End {
+  /** The id of this cluster. */
+  readonly mesh: string
+  readonly layout: Layout | undefined
+  readonly paths: Paths
+}
+
 const depositorOf = ({ link, channel }: End) => `link/${link}/${channel.kind}`
 const idOf = ({ origin, position }: Parcel) => `${origin}/${position}`
 
 /** Rejects with the reason for which the destination takes nothing now. */
-export async function store(parts: LinkParts, end: End, parcels: readonly Parcel[]): Promise<Outcome> {
+export async function store(parts: LinkParts, end: Entrance, parcels: readonly Parcel[]): Promise<Outcome> {
   const { pressure, usage, logs, topics } = parts
   const name = storedOf(end)
   if (pressure.shortage !== undefined) throw new FlowBlocked(`the receiving peer is low on ${pressure.shortage}`)
@@ -36,9 +46,14 @@ export async function store(parts: LinkParts, end: End, parcels: readonly Parcel
   switch (end.channel.kind) {
     case 'queue':
       return queueStore(parts, end, name)(parcels)
-    case 'log':
-      return logs.deposits.inLog(await logs.naming.lookUp(name), { name: depositorOf(end), isOrdered: true })(parcels)
+    case 'log': {
+      if (end.layout !== undefined) await layOutLog(parts, await logs.naming.lookUp(name), end.layout)
+      const log = await logs.naming.lookUp(name)
+      await end.paths.admit(log, parcels)
+      return logs.deposits.inLog(log, { name: depositorOf(end), isOrdered: true })(parcels)
+    }
     case 'topic': {
+      if (end.layout !== undefined) await layOutTopic(parts, name, end.layout)
       const topic = topics.own<Uint8Array>(name, codecOf('bytes'), topics.gate)
       return sending((parcel) => topic.publish(parcel.value, { key: parcel.key, headers: withId(parcel) }))(parcels)
     }

@@ -10,6 +10,7 @@ import { WireError } from '../../base/wire/error.ts'
 import { jsonOf } from '../../base/wire/json.ts'
 import { meshId, termsShape, ticket } from './entries.ts'
 import { flowsShape, linkName } from './flows.ts'
+import { layoutShape } from './layout.ts'
 
 const reasonCharsMax = 300
 const count = z.int().min(0)
@@ -36,7 +37,13 @@ const shapes = [
   /** The site's answer to `terms`, with the flows that it consents to. */
   flowsShape.extend({ type: z.literal('accepted') }),
   z.object({ type: z.literal('report'), channels: z.array(channelReport).max(limits.meshLinkFlowsMax) }),
-  z.object({ type: z.literal('batch'), ...batch, isDeflated: z.boolean() }),
+  /** The first batch of a run has the layout of its source. The receiver answers each batch with `stored`. */
+  z.object({
+    type: z.literal('batch'),
+    ...batch,
+    isDeflated: z.boolean(),
+    layout: layoutShape.optional().catch(undefined),
+  }),
   z.object({
     type: z.literal('stored'),
     ...batch,

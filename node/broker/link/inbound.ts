@@ -9,7 +9,9 @@ import { Crossing } from './crossing.ts'
 import { store } from './destinations.ts'
 import { type Channel, channelsOf } from './flows.ts'
 import { expanded, type Frame, type FrameOf } from './frames.ts'
+import type { Layout } from './layout.ts'
 import type { Outbound, Passage } from './outbound.ts'
+import { Paths } from './paths.ts'
 import { SchemaReceiver } from './schemas.ts'
 
 interface Run {
@@ -46,7 +48,7 @@ export class Inbound {
     }
     const channel = this.#channels.get(id)
     if (channel !== undefined && number === 0)
-      this.#runs.set(id, { run, next: 0, destination: this.#destinationOf(channel) })
+      this.#runs.set(id, { run, next: 0, destination: this.#destinationOf(channel, frame.layout) })
     const current = this.#runs.get(id)
     if (current?.run !== run || current.next !== number) {
       connection.countChatter()
@@ -81,9 +83,10 @@ export class Inbound {
     while (this.#isFull) await this.#room.next()
   }
 
-  #destinationOf(first: Channel): Destination {
-    const { parts, link, namespace, connection } = this.#passage
+  #destinationOf(first: Channel, layout: Layout | undefined): Destination {
+    const { parts, link, namespace, connection, mesh } = this.#passage
     const schemas = new SchemaReceiver(parts, { link, namespace, channel: first })
+    const paths = new Paths(parts, { link, namespace, channel: first })
     return inOrder(parts.steady, async (parcels) => {
       await parts.view.fresh()
       const channel = this.#channels.get(first.id)
@@ -92,7 +95,7 @@ export class Inbound {
       const [crossing, now] = [new Crossing(this.#passage, channel), parts.clock.now()]
       return preparing(
         (parcel) => crossing.incoming(parcel, now),
-        (kept) => store(parts, { link, namespace, channel }, kept),
+        (kept) => store(parts, { link, namespace, channel, mesh, layout, paths }, kept),
       )(renumbered)
     })
   }

@@ -12,8 +12,9 @@ import { type Border, Crossing } from './crossing.ts'
 import type { LinkParts } from './destinations.ts'
 import { type Channel, channelsOf, filterCovers } from './flows.ts'
 import type { ChannelReport, FrameOf } from './frames.ts'
+import { layoutOf } from './layout.ts'
 import { SchemaSender } from './schemas.ts'
-import { openSource } from './sources.ts'
+import { openSource, storedOf } from './sources.ts'
 
 export interface Passage extends Border {
   readonly parts: LinkParts
@@ -102,7 +103,8 @@ export class Outbound {
 
   #destinationOf(channel: Channel): Destination {
     const { parts, connection, pace, link, namespace } = this.#passage
-    const schemas = new SchemaSender(parts, { link, namespace, channel })
+    const end = { link, namespace, channel }
+    const schemas = new SchemaSender(parts, end)
     const [crossing, compressor, turns] = [new Crossing(this.#passage, channel), new Compressor(), new Serial()]
     const [run, filters] = [this.#runs++, channel.kind === 'subject' ? channel.names : undefined]
     let [next, hasFailed] = [0, false]
@@ -123,7 +125,9 @@ export class Outbound {
       if (hasFailed || connection.isEnded) throw new FlowBlocked('the connection has ended')
       const awaited = { ...Promise.withResolvers<Outcome>(), count: parcels.length }
       this.#awaited.set(`${run}/${number}`, awaited)
-      connection.send({ type: 'batch', channel: channel.id, run, number, isDeflated: compression !== 'none' }, body)
+      const layout = number === 0 ? layoutOf(parts, channel.kind, storedOf(end)) : undefined
+      const isDeflated = compression !== 'none'
+      connection.send({ type: 'batch', channel: channel.id, run, number, isDeflated, layout }, body)
       return awaited
     }
     return preparing(prepare, async (parcels) => {

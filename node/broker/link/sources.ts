@@ -21,6 +21,7 @@ import type { ForwardParts } from '../forward/parts.ts'
 import { forgetSubjects, openSubjectSource, prepareSubjects, type SubjectCursor } from '../forward/subject-source.ts'
 import { type Channel, filterCovers } from './flows.ts'
 import type { ChannelReport } from './frames.ts'
+import { createLog } from './layout.ts'
 
 /** One end of a channel. */
 export interface End {
@@ -60,7 +61,7 @@ export async function create(parts: ForwardParts, end: End, role: 'source' | 'de
     kind === 'queue' ? !queues.rules.catalog.has(name) : kind === 'log' && !logs.entries.find(name)
   if (isMissing()) await view.lookUp()
   if (!isMissing()) return
-  if (kind === 'log') return logs.log(name).create()
+  if (kind === 'log') return createLog(parts, name)
   queues.requireDurable(name)
   const queue = await queues.create(name, { isFifo: name.endsWith('.fifo') })
   if (role === 'source') await queues.change(queue, { maxReceives: 0 })

@@ -1,5 +1,7 @@
 /** What a link carries, and how it keeps each message through outages. */
 import * as assert from 'uvu/assert'
+import { FlowBlocked } from '../../../node/messaging/forward/forwarder.ts'
+import { Creation } from '../../../node/messaging/log/catalog/creation.ts'
 import { createQueue } from '../../helper/queue.ts'
 import { suite } from '../../helper/suite.ts'
 import { collect, createStream, drain, link, linked, numbers, reaches, recordsOf, summaryOf, valuesOf } from './kit.ts'
@@ -204,6 +206,63 @@ test("what a stream's retention has removed is counted", () =>
     await hub.queue('history').send(7)
     await world.until(async () => (await summaryOf(hub)).flows[0].missed === 7)
     assert.equal(valuesOf(await drain(site, 'history')), [7])
+  }))
+
+test('a second path into a log waits and says why, until the first path ends', () =>
+  linked({}, async (world, [office], [shop]) => {
+    const flows = { out: ['log:payments'] }
+    const hubs = {}
+    for (const name of ['north', 'south']) {
+      hubs[name] = await world.addPeer({ cluster: name, isHub: true })
+      await link(world, office, hubs[name], flows, name)
+      await link(world, hubs[name], shop, flows, `shop-${name}`)
+    }
+    await office.log('payments').appendMany(numbers(10).map((value) => ({ value })))
+    await world.until(async () => (await recordsOf(shop, 'payments')).length > 0)
+    await shop.crash('power')
+    await shop.restart()
+    await world.sleep(30_000)
+    const records = await recordsOf(shop, 'payments')
+    assert.equal(valuesOf(records), numbers(10))
+    const first = records[0].headers['x-link']
+    const second = first === 'shop-north' ? 'south' : 'north'
+    const [{ backlog, problem }] = (await summaryOf(hubs[second], `shop-${second}`)).flows
+    assert.equal([backlog, problem.split(':')[0]], [10, `link ${first} already brings these records`])
+    await shop.links.delete(first)
+    await office.log('payments').append(10)
+    await world.until(async () => valuesOf(await recordsOf(shop, 'payments')).includes(10))
+  }))
+
+test("a new log or topic gets its source's partitions, retention and compaction", () =>
+  linked({ hubs: 3 }, async (world, hubs, [site]) => {
+    const [hub] = hubs
+    const keeping = { retention: { maxAgeMs: 86_400_000 }, compact: true }
+    const names = ['new', 'declared', 'used']
+    for (const name of names) await site.log(name, { partitions: 4, keyHash: 'murmur2', ...keeping }).create()
+    await site.topic('notes').configure(keeping)
+    await hub.log('declared').create()
+    await link(world, hub, site, { in: [...names.map((name) => `log:${name}`), 'topic:notes'] })
+    await hub.log('used').append('own')
+    const { grow } = Creation.prototype
+    // The first attempt ends between the growth and the settings.
+    Creation.prototype.grow = async function (...given) {
+      Creation.prototype.grow = grow
+      await grow.apply(this, given)
+      throw new FlowBlocked('the test has ended the attempt')
+    }
+    for (const name of names) for (const n of numbers(8)) await site.log(name).append(n, { key: `key ${n}` })
+    await site.topic('notes').publish(1, { key: 'k' })
+    await world.sleep(10_000)
+    await Promise.all(hubs.map((peer) => peer.restart()))
+    const placesOf = async (peer) => (await recordsOf(peer, 'new')).map(({ key, partition }) => [key, partition])
+    assert.equal(await placesOf(hub), await placesOf(site))
+    assert.equal(await hub.log('new').settings(), await site.log('new').settings())
+    assert.equal(await hub.topic('notes').settings(), await site.topic('notes').settings())
+    for (const name of ['declared', 'used'])
+      assert.equal(
+        [(await hub.log(name).status()).state.length, await hub.log(name).settings()],
+        [1, { retention: {} }],
+      )
   }))
 
 test('a rate limit slows a link, and loses nothing', () =>

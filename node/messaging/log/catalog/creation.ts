@@ -43,11 +43,14 @@ export class Creation {
     return { ...entry, isNew }
   }
 
-  /** Rejects with `InvalidOption` or `NoMajority`. */
-  async grow(entry: LogEntry, partitions: number): Promise<void> {
+  /**
+   * `keyHash` counts only for a log of one partition, which has used no hash. Rejects with `InvalidOption` or
+   * `NoMajority`.
+   */
+  async grow(entry: LogEntry, partitions: number, keyHash?: LogEntry['keyHash']): Promise<void> {
     if (this.#logs.settings(entry).terminatedAt !== undefined)
       throw new GrapevineError('LogTerminated', `log ${entry.name} is terminated, and cannot grow`, { log: entry.name })
-    const grown = await this.#claimPartitions(entry, partitions)
+    const grown = await this.#claimPartitions(entry, partitions, keyHash)
     const added = topicsOf(grown).slice(entry.partitions)
     const topics = added.filter((topic) => founderOf(grown, topic) === this.#logs.me)
     await this.#found(grown, topics)
@@ -77,7 +80,7 @@ export class Creation {
    * New partitions need one founder, who writes their first feeds. A claim decides the founder, and the registry entry
    * `log-partitions/ID/FROM` then tells all peers about the partitions from `FROM` on.
    */
-  async #claimPartitions(log: LogEntry, partitions: number): Promise<LogEntry> {
+  async #claimPartitions(log: LogEntry, partitions: number, keyHash: LogEntry['keyHash']): Promise<LogEntry> {
     const { entries, me } = this.#logs
     if (!Number.isInteger(partitions) || partitions < log.partitions || partitions > limits.logPartitionsMax)
       throw invalidOption(
@@ -87,7 +90,7 @@ export class Creation {
     for (let current = log; ; ) {
       if (current.partitions >= partitions) return current
       const name = growthNameOf(log.id, current.partitions)
-      const value = JSON.stringify({ partitions, creator: me })
+      const value = JSON.stringify({ partitions, creator: me, keyHash: current.partitions === 1 ? keyHash : undefined })
       const result = await this.#options.claims.claim(name, { value, timeoutMs: limits.confirmTimeoutMs })
       if (result.outcome !== 'won' && result.outcome !== 'lost') {
         const missing = result.outcome === 'unknown' ? [...result.missing] : []

@@ -59,7 +59,7 @@ const stored = z.object({
 })
 
 const growthEntries = 'log-partitions/'
-const growth = stored.pick({ partitions: true, creator: true })
+const growth = stored.pick({ partitions: true, creator: true, keyHash: true })
 
 export const growthKind: EntryKind = {
   prefix: growthEntries,
@@ -257,7 +257,8 @@ export class LogEntries {
     const added = entry && parseValue(growth, entry.value)
     if (added === undefined) return log
     const founders = [...(log.founders ?? []), { from: log.partitions, creator: added.creator }]
-    return this.#grown({ ...log, partitions: added.partitions, founders })
+    const { partitions, keyHash } = added
+    return this.#grown({ ...log, partitions, founders, ...(keyHash && { keyHash }) })
   }
 }
 
