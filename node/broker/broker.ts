@@ -43,7 +43,7 @@ import type { Connections } from './connections.ts'
 import type { DefinitionParts } from './definitions/kind.ts'
 import { Destinations } from './destinations.ts'
 import type { Endpoints } from './endpoints.ts'
-import { BrokerError } from './errors.ts'
+import { BrokerError, namespaceRefusal } from './errors.ts'
 import { Guard, requireQueueQuota } from './guard.ts'
 import { LocalSubjects } from './local-subjects.ts'
 import type { BrokerParts } from './parts.ts'
@@ -177,7 +177,7 @@ export class Broker {
   enter(user: User, namespace: string): Scope {
     // Quotas limit only clients. The peer itself must still deliver what it has accepted, such as a will.
     const guard = new Guard(user, namespace, user === anybody ? undefined : this.usage)
-    if (!user.mayEnter(namespace)) throw guard.refusal('forbidden', 'namespace', namespace)
+    if (!user.mayEnter(namespace)) throw namespaceRefusal(namespace)
     return new Scope(this.#parts, guard, this.#shared)
   }
 

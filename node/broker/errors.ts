@@ -37,6 +37,11 @@ export class BrokerError extends Error {
   }
 }
 
+/** For a user who has no permissions in the namespace. */
+export function namespaceRefusal(namespace: string): BrokerError {
+  return new BrokerError('forbidden', { kind: 'namespace', namespace, name: namespace })
+}
+
 /** The operating failures of work that is done for a client. See `base/tasks.ts`. */
 export const brokerErrors: Expected = [...sendErrors, 'RequestTimeout', (error) => error instanceof BrokerError]
 

@@ -324,7 +324,7 @@ export class Connection implements Session, Conversation {
   }
 
   #onOpen({ virtualHost }: Fields<'connection.open'>, login: Login): void {
-    if (!login.user.mayEnter(virtualHost))
+    if (!this.#logins.mayEnter(login.user, virtualHost, this.#client.ends.remoteHost))
       throw new AmqpError('NOT_ALLOWED', `access to vhost '${virtualHost}' refused for user '${this.user}'`)
     this.#scope = this.#broker.enter(login.user, virtualHost)
     this.#state = 'checking'

@@ -134,7 +134,7 @@ export class Connection implements Conversation {
     const namespace = namespaceOfHost(hostname)
     this.#about = { namespace, client: textsIn(fields) }
     client.served.identify(nameOf(this.#about.client), logins.isOpen ? undefined : login.user.name)
-    const jms = openJmsClient({ broker, connection: client, login, namespace, dialect })
+    const jms = openJmsClient({ broker, connection: client, logins, login, namespace, dialect })
     const renew = (token: string) => logins.renewWithToken(login, token, client.ends.remoteHost)
     const rabbit = dialect === 'rabbitmq' ? new RabbitDialect(broker, jms.scope, login, renew) : undefined
     const container = new Container({ client, jms, rabbit, writer, containerId, fail: (error) => this.#fail(error) })
@@ -178,8 +178,9 @@ export class Connection implements Conversation {
     // A `close` must follow an `open`, even if the peer refuses the connection.
     // RabbitMQ sends neither, and its client for Python would take them for a reason to reconnect without end.
     const isAnswered = state === 'opened' || (state === 'open' && this.#parts.dialect !== 'rabbitmq')
+    const isReported = error instanceof JmsError && error.reason === 'forbidden'
     if (isAnswered && state === 'open') this.#sendOpen(true)
-    else if (state === 'open') {
+    else if (state === 'open' && !isReported) {
       const { logins, client } = this.#parts
       logins.reportRefusal(this.#login?.user.name ?? '', client.ends.remoteHost, amqpErrorOf(error).message)
     }

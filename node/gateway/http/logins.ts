@@ -99,6 +99,7 @@ export class ApiLogins {
       const isSecret =
         accounts.find(credentials.name) === undefined && isEqualInConstantTime(credentials.name, this.#token)
       const user = (await logins.logIn(isSecret ? { name: '', password: '' } : credentials, address))?.user
+      if (user !== undefined && !logins.mayUseApi(user, address)) return undefined
       const account = user instanceof TokenUser ? user : user && accounts.find(user.name)
       return account && new Caller({ account, broker })
     })
@@ -108,8 +109,9 @@ export class ApiLogins {
 
   /** A signed token cannot be guessed, so it needs no limit. */
   async #logInByToken(request: IncomingMessage, token: string): Promise<Caller> {
-    const account = (await this.#users?.logins.logInWithToken(token, addressOf(request)))?.user
-    if (this.#users === undefined || !(account instanceof TokenUser))
+    const address = addressOf(request)
+    const account = (await this.#users?.logins.logInWithToken(token, address))?.user
+    if (!(account instanceof TokenUser) || !this.#users?.logins.mayUseApi(account, address))
       throw new GrapevineError('ApiFailed', "the access token is refused: the peer's log says why", { status: 401 })
     const caller = new Caller({ account, broker: this.#users.broker })
     this.#bearers.set(request, caller)

@@ -8,11 +8,12 @@
 
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
+import { namespaceRefusal } from '../../broker/errors.ts'
 import type { Scope } from '../../broker/scope.ts'
 import type { Broker } from '../contract.ts'
 import type { ClientConnection } from '../kit/connection.ts'
 import type { Dialect } from '../kit/dialect.ts'
-import type { Login } from '../kit/login.ts'
+import type { Login, Logins } from '../kit/login.ts'
 import { Pending } from '../kit/pending.ts'
 import { type Destination, partsOf, textOf } from './destination.ts'
 import { Destinations } from './destinations.ts'
@@ -38,6 +39,7 @@ import type {
 export interface JmsClientOptions {
   broker: Broker
   connection: ClientConnection
+  logins: Pick<Logins, 'mayEnter'>
   login: Login
   namespace: string
   dialect?: Dialect | undefined
@@ -53,7 +55,9 @@ const generatedClientId = /^ID:.+-\d+-\d{13}-\d+:\d+$/
  * has no permissions in the namespace. The gateway still calls `connection.open` and `checkConnectionQuota`.
  */
 export function openJmsClient(options: JmsClientOptions): JmsClient {
+  const { logins, login, namespace, connection } = options
   try {
+    if (!logins.mayEnter(login.user, namespace, connection.ends.remoteHost)) throw namespaceRefusal(namespace)
     return new Client(options)
   } catch (error) {
     throw jmsErrorOf(error)

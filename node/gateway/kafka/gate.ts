@@ -99,6 +99,7 @@ export class Gate {
     const login = { ...proven, user }
     try {
       this.namespace = broker.namespaceFor(user)
+      if (!logins.mayEnter(user, this.namespace, client.ends.remoteHost)) return
       const scope = broker.enter(user, this.namespace)
       client.open(login)
       await broker.checkConnectionQuota(this.namespace)

@@ -51,7 +51,7 @@ export interface LoginsParts extends Verifiers {
   /** The users from `--users`, who have all permissions. */
   passwords: { readonly value: Passwords } | undefined
   noAdmin?: boolean | undefined
-  broker: Pick<Broker, 'users' | 'clock' | 'report'>
+  broker: Pick<Broker, 'users' | 'clock' | 'report' | 'tenancy'>
 }
 
 export class Logins {
@@ -144,10 +144,26 @@ export class Logins {
   }
 
   /** Like `logIn`, for the `Authorization` header of an HTTP request, with the scheme `Basic` or `Bearer`. */
-  logInWithHeader(authorization: string | undefined, address: string): Promise<Login | undefined> {
+  async logInWithHeader(authorization: string | undefined, address: string): Promise<Login | undefined> {
     const [, scheme = '', value = ''] = /^(Basic|Bearer) +(.*)$/i.exec(authorization ?? '') ?? []
     const isBasic = scheme.toLowerCase() === 'basic'
-    return this.logInWithToken(isBasic ? Buffer.from(value, 'base64').toString() : value, address)
+    const login = await this.logInWithToken(isBasic ? Buffer.from(value, 'base64').toString() : value, address)
+    return login && this.mayUseApi(login.user, address) ? login : undefined
+  }
+
+  /** Whether a user who has logged in may enter the namespace. If not, reports a failed login. */
+  mayEnter(user: User, namespace: string, address: string): boolean {
+    if (user.mayEnter(namespace)) return true
+    this.#reportUnpermitted(user, `in the namespace ${namespace.slice(0, limits.servedNameCharsMax)}`, address)
+    return false
+  }
+
+  /** A login to an HTTP API names no namespace, so it fails only for a token that permits nothing. Reports a failure. */
+  mayUseApi(user: User, address: string): boolean {
+    if (!(user instanceof TokenUser) || user.hasScopes) return true
+    if (this.#parts.broker.tenancy.administeredBy(user.name).length > 0) return true
+    this.#reportUnpermitted(user, 'at all', address)
+    return false
   }
 
   /**
@@ -209,6 +225,15 @@ export class Logins {
 
   close(): void {
     this.#unwatch()
+  }
+
+  #reportUnpermitted({ name, tags }: User, where: string, address: string): void {
+    // Only a token's user has tags.
+    const advice = tags && this.#parts.provider?.scopes.advice
+    const reason = advice
+      ? `the token's scopes give no permission ${where}. ${advice}`
+      : `the user has no permission ${where}. Give one with \`grapevine user set-permissions\``
+    this.reportRefusal(name, address, reason)
   }
 
   async #checkToken(token: string): Promise<Login | string> {

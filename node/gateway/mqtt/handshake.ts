@@ -50,7 +50,7 @@ export async function logIn(
       ? { name: ends.certifiedName, password: undefined }
       : { name, password: password?.toString() ?? '' }
   const login = await logins.logIn(credentials, ends.remoteHost)
-  if (login === undefined || !login.user.mayEnter(namespace))
+  if (login === undefined || !logins.mayEnter(login.user, namespace, ends.remoteHost))
     throw new MqttError('notAuthorized', 'the user name or the password is wrong, or the user has no access')
   return { login, namespace }
 }

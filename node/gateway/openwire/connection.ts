@@ -167,7 +167,7 @@ export class Connection implements Conversation {
     const login = await logins.logIn(credentials, remoteHost)
     if (login === undefined) throw new JmsError('forbidden', `User name [${userName}] or password is invalid.`)
     const namespace = broker.namespaceFor(login.user)
-    const client = openJmsClient({ broker, connection, login, namespace })
+    const client = openJmsClient({ broker, connection, logins, login, namespace })
     this.#session = { client, requests: new Requests(this.#wireOf(client), info) }
     this.#namespace = namespace
     this.#clientId = clientId?.slice(0, limits.servedNameCharsMax)

@@ -171,7 +171,7 @@ export class Connection implements Conversation {
         return login.user.tags?.includes('administrator') ?? login.isAdministrator
       },
       about,
-      topics: new Topics(broker, login.user),
+      topics: new Topics(broker, login.user, (namespace) => logins.mayEnter(login.user, namespace, remoteHost)),
       send: this.#send,
     }
     this.#open = { session, handles: new Handles(session), login }

@@ -1,6 +1,7 @@
 /** Finds and creates the logs that store Pulsar's topics, for one user. */
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
+import { namespaceRefusal } from '../../broker/errors.ts'
 import type { BrokerLog, BrokerPartition, LogStoredSettings } from '../../broker/logs.ts'
 import { anybody, type Right, type User } from '../../broker/permissions.ts'
 import type { Scope } from '../../broker/scope.ts'
@@ -63,8 +64,11 @@ export function topicsIn(scope: Scope, log: BrokerLog): Topic[] {
 export class Topics {
   readonly #broker: Broker
   readonly #user: User
+  readonly #mayEnter: (namespace: string) => boolean
 
-  constructor(broker: Broker, user: User) {
+  /** A login names no namespace, so a connection passes a `mayEnter` that reports a refusal. */
+  constructor(broker: Broker, user: User, mayEnter = (namespace: string): boolean => user.mayEnter(namespace)) {
+    this.#mayEnter = mayEnter
     this.#broker = broker
     this.#user = user
   }
@@ -176,6 +180,7 @@ export class Topics {
   }
 
   #enter(namespace: string): Scope {
+    if (!this.#mayEnter(namespace)) throw namespaceRefusal(namespace)
     return this.#broker.enter(this.#user, namespace)
   }
 }

@@ -135,7 +135,7 @@ async function callerOf(access: Access, broker: Broker, { headers, socket }: Inc
     basicCredentialsIn(authorization) ?? {}
   const address = socket.remoteAddress ?? ''
   const login = await access.loginLimit.attempt(address, name, () => access.logins.logIn({ name, password }, address))
-  if (login === undefined) throw loginRefusal('PLAIN')
+  if (login === undefined || !access.logins.mayUseApi(login.user, address)) throw loginRefusal('PLAIN')
   const isViewer = login.user.tags?.includes('read-only')
   const caller = {
     user: login.user,
@@ -143,7 +143,7 @@ async function callerOf(access: Access, broker: Broker, { headers, socket }: Inc
     isReadOnly: isReadOnly(login.user),
   }
   if (hasRole(caller, 'management')) return caller
-  access.logins.reportRefusal(name, address, 'the user is not an administrator')
+  access.logins.reportRefusal(login.user.name, address, 'the user is not an administrator')
   throw new AmqpError('ACCESS_REFUSED', 'Not administrator user')
 }
 

@@ -5,7 +5,7 @@ import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Peer } from '../../base/types.ts'
 import { parseCounted } from '../../base/wire/json.ts'
-import { BrokerError } from '../../broker/errors.ts'
+import { BrokerError, namespaceRefusal } from '../../broker/errors.ts'
 import { anybody, type User } from '../../broker/permissions.ts'
 import { Access, type AccessOptions } from '../access.ts'
 import { brokerOf } from '../contract.ts'
@@ -39,7 +39,9 @@ export async function serveSchemaRegistry({
     const { method = '', url = '' } = request
     const user = await userOf(access, request)
     served.connectionOf(request, access.isOpen ? undefined : user.name).did(method)
-    const schemas = await broker.enter(user, broker.namespaceFor(user)).schemas()
+    const namespace = broker.namespaceFor(user)
+    if (!access.logins.mayEnter(user, namespace, request.socket.remoteAddress ?? '')) throw namespaceRefusal(namespace)
+    const schemas = await broker.enter(user, namespace).schemas()
     const { pathname, searchParams } = new URL(`http://localhost${url}`)
     const path = pathname.split('/').filter(Boolean).map(decodeURIComponent)
     const { unmet } = broker

@@ -121,7 +121,7 @@ export class Connection implements Conversation, Output {
       )
     const [host, isRabbit] = [headers.get('host'), dialect === 'rabbitmq']
     this.#namespace = isRabbit && host && !host.startsWith('vhost:') ? host : namespaceOfHost(host)
-    const jms = openJmsClient({ broker, connection: client, login, namespace: this.#namespace, dialect })
+    const jms = openJmsClient({ broker, connection: client, logins, login, namespace: this.#namespace, dialect })
     this.#jms = jms
     client.open(login, this.#heartbeatOf(fromClientMs, toClientMs))
     await broker.checkConnectionQuota(this.#namespace)

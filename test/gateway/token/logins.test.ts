@@ -55,7 +55,17 @@ const asBasic = (token) => `Basic ${btoa(`:${token}`)}`
 
 const ways = {
   'AMQP 0-9-1': ['amqp', amqpOf],
-  'AMQP 1.0': ['amqp', (use, address, password) => connectTo(use, { address }, { username: 'any', password })],
+  'AMQP 1.0': [
+    'amqp',
+    async (use, address, password) => {
+      // A refusal can follow the peer's `open`, so only a session proves the login.
+      const connection = await connectTo(use, { address }, { username: 'any', password })
+      const session = connection.create_session()
+      session.begin()
+      await until(() => session.is_remote_open() || !connection.is_remote_open())
+      assert.ok(session.is_remote_open())
+    },
+  ],
   'Kafka with OAUTHBEARER': ['kafka', kafkaOf],
   'Kafka with PLAIN': ['kafka', (use, address, token) => kafkaOf(use, address, token, 'PLAIN')],
   MQTT: [
@@ -77,7 +87,7 @@ const ways = {
     async (_, address, password) =>
       (await OpenWireClient.connect(address, { userName: 'any', password })).socket.destroy(),
   ],
-  Pulsar: ['pulsar', (use, address, token) => PulsarClient.open(use, address, { token })],
+  Pulsar: ['pulsar', async (use, address, token) => (await PulsarClient.open(use, address, { token })).producer('a')],
   "Pulsar's admin API": ['pulsar-admin', overHttp('/admin/v2/tenants')],
   "RabbitMQ's API": ['rabbitmq-api', overHttp('/api/overview')],
   "RabbitMQ's API with a password": ['rabbitmq-api', overHttp('/api/overview', asBasic)],
@@ -106,6 +116,7 @@ for (const [way, [protocol, logIn]] of Object.entries(ways))
       for (const [reason, token] of [
         ['another issuer', await sign({ iss: 'https://other.test' })],
         ['another audience', await sign({ aud: 'payroll' })],
+        ['--oidc-scope-claim', await sign({ scope: 'profile', roles: [everything] })],
         ['algorithm', await sign({}, { alg: 'HS256', key: secret })],
         ['algorithm', `${Buffer.from('{"alg":"none"}').toString('base64url')}.${body}.`],
         ['expired', await sign(inSeconds(-1))],
@@ -156,6 +167,31 @@ test("a token has only its scopes' permissions, and never those of a user with i
 
   await peer.users.add('oidc:app', { password: 'secret' })
   assert.match(await amqpOf(use, address, token).catch(String), 'ACCESS')
+})
+
+test('a user without permissions is reported once by each protocol that turns it away', async ({ use }) => {
+  const peer = await peerOf(use)
+  await peer.users.add('any', { password: 'secret' })
+  const events = eventsOf(peer)
+  for (const [way, dialect] of [
+    ['AMQP 0-9-1'],
+    ['AMQP 1.0'],
+    ['AMQP 1.0', 'rabbitmq'],
+    ['Kafka with PLAIN'],
+    ['MQTT'],
+    ['STOMP'],
+    ['OpenWire'],
+  ]) {
+    const [protocol, logIn] = ways[way]
+    const address = await addressOf(use, peer, protocol, { name: dialect ?? way.replace(/\W/g, ''), dialect })
+    events.length = 0
+    const login = way === 'AMQP 0-9-1' ? amqpOf(use, address, 'secret', 'any') : logIn(use, address, 'secret')
+    assert.ok(await login.then(() => false, Boolean), way)
+    await until(() => events.some(({ type }) => type === 'login-refused'), 5_000, way)
+    const refusals = events.filter(({ type }) => type === 'login-refused')
+    assert.is(refusals.length, 1, way)
+    assert.match(refusals[0].reason, 'the user has no permission in the namespace /')
+  }
 })
 
 /** Returns a function that resolves with whether a token with these claims may declare a queue. */

@@ -118,7 +118,7 @@ export class WebSocketConversation implements Conversation {
         about,
         isAdministrator,
         user: user.name,
-        topics: new Topics(broker, user),
+        topics: new Topics(broker, user, (name) => access.logins.mayEnter(user, name, remoteHost)),
       },
       ...{ topic, query },
       reply: (message) => this.#send(Buffer.from(JSON.stringify(message))),
