@@ -1,9 +1,11 @@
 /** RabbitMQ's options. As in RabbitMQ, unknown arguments are accepted, and unknown policy keys are refused. */
 import { z } from 'zod'
 import { harmless, honoured, OptionTable, refused, unmet } from '../kit/option-table.ts'
+import { ageMsOf } from './streams.ts'
 
 const headingOf = (title: string) => ({ system: 'RabbitMQ', version: '4.2.5', title })
 const count = z.int().min(0)
+const interval = z.string().refine((text) => ageMsOf(text) !== undefined)
 /** RabbitMQ accepts these arguments with a value of any type. */
 const lenient = <T>(shape: z.ZodType<T>) => shape.optional().catch(undefined)
 
@@ -79,8 +81,8 @@ export const policyKeys = new OptionTable(headingOf('Policy keys'), {
   'consumer-timeout': honoured(count),
   'alternate-exchange': honoured(z.string()),
   'target-group-size': refused(threeVoters, isUpToThree),
-  'max-age': refused('Declare the stream with `x-max-age`.'),
-  'initial-cluster-size': refused('A stream has three replicas.'),
+  'max-age': honoured(interval, 'It applies only to streams.'),
+  'initial-cluster-size': refused('A stream has three replicas.', isUpToThree),
   'ha-mode': mirroring,
   'ha-params': mirroring,
   'ha-sync-mode': mirroring,

@@ -24,6 +24,12 @@ export function ageMsOf(value: unknown): number | undefined {
   return Math.min(Number(count) * (unitsMs[unit] ?? 0), ageMsMax) || undefined
 }
 
+/** Writes an age as an interval, in whole seconds or a larger unit. */
+export function intervalOf(ms: number): string {
+  const [unit, unitMs] = Object.entries(unitsMs).findLast(([, unitMs]) => ms % unitMs === 0) ?? ['s', 1_000]
+  return `${Math.ceil(ms / unitMs)}${unit}`
+}
+
 /** A thousand years. The core ignores times with more than 15 digits. */
 const ageMsMax = 1_000 * 365 * 86_400_000
 

@@ -7,6 +7,7 @@ import type { Scope } from '../../broker/scope.ts'
 import { checkArguments, checkOptions, rulesOf } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
 import { policyKeys } from '../amqp091/options.ts'
+import { ageMsOf, intervalOf } from '../amqp091/streams.ts'
 
 export const policyBody = z.object({
   pattern: z.string(),
@@ -55,7 +56,7 @@ export function policyOf(
       priority,
       target,
       alternate,
-      rules,
+      rules: { ...rules, maxAgeMs: ageMsOf(given['x-max-age']) },
       source,
       ...(isOperator && { isOperator }),
     },
@@ -73,7 +74,7 @@ export function describePolicy(policy: Policy): { vhost: string; name: string } 
 function definitionOf({ namespace, source, rules, alternate }: Policy): Record<string, unknown> {
   const given = Object(source.definition)
   const route = typeof rules.deadLetter === 'object' ? rules.deadLetter : undefined
-  const { maxReceives = 0 } = rules
+  const { maxReceives = 0, maxAgeMs } = rules
   // A limit above the highest is stored as the highest.
   const isExact = maxReceives > 0 && !(maxReceives === 1_000 && given['delivery-limit'] > maxReceives - 1)
   const named = (key: string, stored: string | undefined) => {
@@ -84,6 +85,7 @@ function definitionOf({ namespace, source, rules, alternate }: Policy): Record<s
     ['message-ttl', rules.expiresMs],
     ['max-length', rules.maxLength],
     ['max-length-bytes', rules.maxBytes],
+    ['max-age', maxAgeMs === undefined || maxAgeMs === ageMsOf(given['max-age']) ? undefined : intervalOf(maxAgeMs)],
     ['overflow', rules.overflow],
     ['expires', rules.unusedMs],
     ['delivery-limit', isExact ? maxReceives - 1 : undefined],

@@ -135,7 +135,9 @@ export interface Wishes extends RequestedAttributes {
 export function applyRules(rules: Rules, given: Wishes): RequestedAttributes {
   const requested = rules.isStream ? { ...given, expiresMs: undefined } : given
   const { rank, delayMs = rules.delayMs ?? 0 } = requested
-  const lifeMs = Math.min(requested.expiresMs ?? Number.POSITIVE_INFINITY, rules.expiresMs ?? Number.POSITIVE_INFINITY)
+  // A stream's messages store no expiry, because its leader derives that from the present rules.
+  const ruledMs = rules.isStream ? undefined : rules.expiresMs
+  const lifeMs = Math.min(requested.expiresMs ?? Number.POSITIVE_INFINITY, ruledMs ?? Number.POSITIVE_INFINITY)
   // A message that must be delivered immediately still gets a short time to live, because it needs time to reach a
   // consumer on another peer.
   const expiresMs = isImmediate(rules, requested.expiresMs)

@@ -27,16 +27,21 @@ export const storedPolicy = z.object({
   isOperator: z.boolean().optional(),
   /** The stored name of the alternate exchange for the exchanges that have none. */
   alternate: z.string().optional(),
-  rules: storedRules.pick({
-    expiresMs: true,
-    maxLength: true,
-    maxBytes: true,
-    overflow: true,
-    maxReceives: true,
-    deadLetter: true,
-    unusedMs: true,
-    keepsDeadLetters: true,
-  }),
+  rules: storedRules
+    .pick({
+      expiresMs: true,
+      maxLength: true,
+      maxBytes: true,
+      overflow: true,
+      maxReceives: true,
+      deadLetter: true,
+      unusedMs: true,
+      keepsDeadLetters: true,
+    })
+    .extend({
+      /** The age at which a stream's messages are removed. `expiresMs` applies only to other queues. */
+      maxAgeMs: z.int().positive().optional(),
+    }),
   /** The original definition of the policy, in the format of the protocol that created it. */
   source: z.record(z.string(), z.json()),
 })
@@ -120,7 +125,8 @@ export class Policies {
     const isQuorum = own.hasTwoPriorities || this.#isQuorum(queue)
     const kind = own.isStream ? 'streams' : isQuorum ? 'quorum_queues' : 'classic_queues'
     const find = (isOperator: boolean) => this.find(namespaceOf(queue), own.name ?? nameOf(queue), kind, isOperator)
-    const rules = [find(true), find(false)].reduce((sum, policy) => (policy ? merged(sum, policy.rules) : sum), own)
+    const policies = [find(true), find(false)].flatMap((policy) => policy?.rules ?? [])
+    const rules = own.isStream ? mergedForStream(own, policies) : policies.reduce(merged, own)
     this.#merged.set(own, { queue, rules })
     return rules
   }
@@ -140,9 +146,6 @@ export class Policies {
  * For all other rules, the queue's own value wins.
  */
 function merged(own: Rules, policy: Policy['rules']): Rules {
-  const lower = (a: number | undefined, b: number | undefined) => (a === undefined ? b : Math.min(a, b ?? a))
-  // As in RabbitMQ, the other rules of a policy do not apply to a stream.
-  if (own.isStream) return { ...own, maxBytes: lower(own.maxBytes, policy.maxBytes || undefined) }
   return {
     ...own,
     expiresMs: lower(own.expiresMs, policy.expiresMs),
@@ -158,4 +161,16 @@ function merged(own: Rules, policy: Policy['rules']): Rules {
     overflow: own.overflow ?? policy.overflow,
     deadLetter: deadLetterRouteOf(own) ?? policy.deadLetter ?? own.deadLetter,
   }
+}
+
+/** As in RabbitMQ, only the limits on age and size apply to a stream, and they replace the stream's own limits. */
+function mergedForStream(own: Rules, policies: readonly Policy['rules'][]): Rules {
+  if (policies.length === 0) return own
+  const lowest = (name: 'maxAgeMs' | 'maxBytes') =>
+    policies.map((policy) => policy[name] || undefined).reduce(lower, undefined)
+  return { ...own, expiresMs: lowest('maxAgeMs') ?? own.expiresMs, maxBytes: lowest('maxBytes') ?? own.maxBytes }
+}
+
+function lower(a: number | undefined, b: number | undefined): number | undefined {
+  return a === undefined ? b : Math.min(a, b ?? a)
 }

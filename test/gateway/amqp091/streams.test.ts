@@ -2,9 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConsumeMessage } from 'amqplib'
 import * as assert from 'uvu/assert'
 import { importDefinitions } from '../../../node/amqp.ts'
+import { applyDefinitions } from '../../../node/index.ts'
 import { acquainted, meshOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
+import { apiOf } from '../rabbitmq/api.ts'
 import { StompClient, serverOf } from '../stomp/client.ts'
 import { channelTo, endpointOf, refusalOf, textsOf } from './endpoint.ts'
 
@@ -120,7 +122,7 @@ test('x-max-age and x-max-length-bytes remove the oldest messages', async ({ use
   assert.is((await channel.checkQueue('long')).messageCount, 2)
 })
 
-test('of a policy, only max-length-bytes applies to a stream', async ({ use }) => {
+test("of a policy's limits for queues, only max-length-bytes applies to a stream", async ({ use }) => {
   const endpoint = await endpointOf(use)
   const definition = { 'max-length': 1, 'message-ttl': 1, 'max-length-bytes': 3 }
   await importDefinitions({
@@ -131,6 +133,36 @@ test('of a policy, only max-length-bytes applies to a stream', async ({ use }) =
   await send(channel, 'abcde')
   await sleep(50)
   assert.is((await channel.checkQueue('events')).messageCount, 3)
+})
+
+test("a policy replaces a stream's own limits, also for its stored messages", async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  const [channel, ask] = [await channelTo(use, endpoint), await apiOf(use, endpoint)]
+  const setPolicy = async (pattern, definition) =>
+    (await ask('PUT', `/policies/%2F/${pattern}`, { pattern, definition }))[0]
+  const countOf = async (name) => (await channel.checkQueue(name)).messageCount
+  const own = {
+    lowered: {},
+    raised: { 'x-max-age': '3s', 'x-max-length-bytes': 2 },
+    plain: { 'x-queue-type': 'classic' },
+  }
+  for (const [name, given] of Object.entries(own)) {
+    await channel.assertQueue(name, { arguments: { ...stream.arguments, ...given } })
+    await channel.bindQueue(name, 'amq.fanout', '')
+  }
+  await send(channel, 'ab')
+  assert.is(await setPolicy('raised', { 'max-age': '1h', 'max-length-bytes': 10 }), 201)
+  await send(channel, 'c')
+  assert.is(await setPolicy('plain', { 'max-age': '1s' }), 201)
+  assert.is(await setPolicy('lowered', { 'max-age': '4s' }), 201)
+  await until(async () => (await countOf('lowered')) === 0)
+  assert.equal([await countOf('raised'), await countOf('plain')], [3, 3])
+  for (const wrong of ['7d', '0s', 7]) assert.is(await setPolicy('wrong', { 'max-age': wrong }), 400)
+
+  const policies = [{ name: 'raised', pattern: 'raised', maxAgeMs: 1_000 }]
+  await applyDefinitions({ peer: endpoint.peer, definitions: { policies } })
+  assert.is((await ask('GET', '/policies/%2F/raised'))[1].definition['max-age'], '1s')
+  await until(async () => (await countOf('raised')) === 0)
 })
 
 test('an import skips a stream whose name another queue has taken', async ({ use }) => {

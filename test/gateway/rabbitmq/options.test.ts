@@ -157,6 +157,7 @@ testEffects(test, tables.queueArguments, prepare, {
 
 testEffects(test, tables.policyKeys, prepare, {
   ...withoutX(sharedEffects(byPolicy)),
+  'max-age': ['1s', byPolicy(shrinks, stream), true, false],
   'alternate-exchange': ['amq.fanout', byPolicy(hasAlternate), 1, 0],
 })
 

@@ -119,7 +119,7 @@ export class QueueLeader {
   /** The number of requests whose acknowledgements wait for another write. */
   #lingering = 0
   /** Identifies the retention period from which the expiries in the index were derived. */
-  #retainedSince: number | undefined
+  #expiryBasis: number | undefined
 
   /** A new leader's registers include all changes that it will commit, so the state can be opened at once. */
   constructor(logs: LeaderContext, host: QueueHost, partition: Replica, queue: QueueLog) {
@@ -437,8 +437,9 @@ export class QueueLeader {
     this.state.index.reoffersFirst = this.isFifo && this.settings.keepInFlight === true
     if (before !== undefined) this.loans.followClock(this.now - this.steadyNow - offsetMs)
     if (before !== undefined && before.maxReceives !== this.settings.maxReceives) this.loans.giveUpExhausted()
-    if (this.#retainedSince === this.rules.retention?.since) return
-    this.#retainedSince = this.rules.retention?.since
+    const basis = this.rules.isStream ? this.rules.expiresMs : this.rules.retention?.since
+    if (this.#expiryBasis === basis) return
+    this.#expiryBasis = basis
     if (this.state.index.size === 0) return
     this.state.index.clearExpiries()
     this.run('apply a retention period', this.#readExpiries())
@@ -447,13 +448,13 @@ export class QueueLeader {
   /** Reads the expiry of each indexed message again. A message cannot expire until it has been read. */
   async #readExpiries(): Promise<void> {
     const { state, logs, partition } = this
-    const since = this.#retainedSince
+    const basis = this.#expiryBasis
     const end = partition.end
     let next = 0
     const read = async () => {
       const { committedEnd } = this
       await this.reader.each(state.index.offsets(next), committedEnd, (offset, { records, head }, at) => {
-        if (since !== this.#retainedSince) return 'stop'
+        if (basis !== this.#expiryBasis) return 'stop'
         const expires = this.sends.expiryOf(records.headers(at, ownPrefix), head.fields.time + records.timeDelta(at))
         if (expires !== undefined) state.index.setExpiry(offset, expires)
         return undefined
@@ -462,7 +463,7 @@ export class QueueLeader {
     }
     for (;;) {
       await this.attempt('apply a retention period', read())
-      if (next >= end || since !== this.#retainedSince || !this.isCurrent) return
+      if (next >= end || basis !== this.#expiryBasis || !this.isCurrent) return
       await logs.clock.tasks.sleep(limits.logTickMs)
     }
   }

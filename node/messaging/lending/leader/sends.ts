@@ -149,8 +149,11 @@ export class Sends implements Screen {
   }
 
   expiryOf(headers: Headers, storedAt: number): number | undefined {
+    const { isStream, expiresMs, retention } = this.#leader.rules
+    // A stream's age limit also applies to the messages that were stored before it changed.
+    if (isStream) return expiresMs === undefined ? undefined : (originalIn(headers)?.time ?? storedAt) + expiresMs
     const { expires: until } = attributesIn(headers)
-    return until === undefined ? undefined : expiryUnder(this.#leader.rules.retention, { headers, until, storedAt })
+    return until === undefined ? undefined : expiryUnder(retention, { headers, until, storedAt })
   }
 
   /** As in RabbitMQ, dead letters that no queue has taken yet count towards the limit. */
