@@ -11,6 +11,7 @@ export async function memberOf(client, memberId, { groupId = 'workers', topic = 
   let [epoch, memberEpoch] = [0, 0]
   const topicsOf = (acknowledgementBatches = []) => [{ topicId, partitions: [{ acknowledgementBatches }] }]
   const member = {
+    /** A test can replace the connection of the next fetches and acknowledgements. */
     client,
     topicId,
     async beat(more = {}) {
@@ -23,7 +24,7 @@ export async function memberOf(client, memberId, { groupId = 'workers', topic = 
     async fetch(more = {}) {
       const limits = { maxWaitMs: 300, maxRecords: 500, batchSize: 500 }
       const request = { groupId, memberId, shareSessionEpoch: epoch++, topics: topicsOf(), ...limits, ...more }
-      const { errorCode, responses } = await client.send('shareFetch', request)
+      const { errorCode, responses } = await member.client.send('shareFetch', request)
       const { records = null, acquiredRecords = [], ...result } = responses[0]?.partitions[0] ?? {}
       if (errorCode || result.errorCode) return nameOfCode(errorCode || result.errorCode)
       const all = batchesIn(records).flatMap((batch) => (blockHeaderOf(batch).marker ? [] : recordsOfBlock(batch)))
@@ -49,8 +50,12 @@ export async function memberOf(client, memberId, { groupId = 'workers', topic = 
     },
     async acknowledge(batches, isRenewAck = false) {
       const request = { groupId, memberId, shareSessionEpoch: epoch++, topics: topicsOf(batches), isRenewAck }
-      const { errorCode, responses } = await client.send('shareAcknowledge', request)
+      const { errorCode, responses } = await member.client.send('shareAcknowledge', request)
       return nameOfCode(errorCode || responses[0].partitions[0].errorCode)
+    },
+    reopen() {
+      epoch = 0
+      return member.fetch()
     },
     async leave() {
       await client.send('shareAcknowledge', { groupId, memberId, shareSessionEpoch: -1 })

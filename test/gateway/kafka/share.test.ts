@@ -130,6 +130,51 @@ test('the end of a session or of its connection releases the records', async ({ 
   assert.is(await eve.take(1), 'a:3')
 })
 
+test('a member acknowledges on a second connection, also while its fetch waits on the first', async ({ use }) => {
+  const { join, send, admin, address } = await start(use)
+  const ann = await join('ann')
+  await send('a b')
+  await ann.take(2)
+  const waiting = ann.fetch({ maxWaitMs: 20_000 })
+  await sleep(200)
+  ann.client = await connect(use, address)
+  assert.is(await ann.ack(0, 'accept', 'release'), 'OK')
+  assert.is(await waiting, 'b:2')
+  ann.client.close()
+  ann.client = await connect(use, address)
+  assert.is(await ann.ack(1, 'accept'), 'OK')
+  assert.is(await positionOf(admin), 'jobs 2+0')
+})
+
+test('a session that is opened on another connection keeps its locks, and ends with that one', async ({ use }) => {
+  const { join, send, address } = await start(use)
+  const [ann, bob] = [await join('ann'), await join('bob')]
+  await send('a b')
+  await ann.take(2)
+  const first = ann.client
+  const waiting = ann.fetch({ maxWaitMs: 60_000 })
+  await sleep(200)
+  ann.client = await connect(use, address)
+  assert.equal([await ann.reopen(), await waiting], ['', ''])
+  first.close()
+  assert.is(await bob.fetch(), '')
+  assert.is(await ann.ack(0, 'accept'), 'OK')
+  ann.client.close()
+  assert.is(await bob.take(1), 'b:2')
+})
+
+test("another user cannot use or replace a member's session", async ({ use }) => {
+  const { join, send, peer, address } = await start(use)
+  await send('a')
+  for (const name of ['ann', 'eve']) await addUser(peer, name, { isAdministrator: true, namespace: '/' })
+  const [ann, eve] = [await join('ann', { user: 'ann' }), await connect(use, address, 'eve')]
+  await ann.take(1)
+  const closing = await eve.send('shareAcknowledge', { groupId, memberId: 'ann', shareSessionEpoch: -1 })
+  assert.is(nameOfCode(closing.errorCode), 'SHARE_SESSION_NOT_FOUND')
+  assert.is(await (await memberOf(eve, 'ann')).fetch(), '')
+  assert.is(await ann.ack(0, 'accept'), 'OK')
+})
+
 test('a member that does not fetch holds back no record, and an exact limit splits a batch', async ({ use }) => {
   const { join, send } = await start(use)
   const [ann, bob, idle] = [await join('ann'), await join('bob'), await join('idle')]

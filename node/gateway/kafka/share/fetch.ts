@@ -1,11 +1,11 @@
 /** The requests with which the members of share groups acquire and acknowledge records. */
 import { limits } from '../../../base/limits.ts'
-import { getOrAdd } from '../../../base/wire/maps.ts'
 import type { Request } from '../codec.ts'
 import { attempt, type Failure, fail, isFailure } from '../errors.ts'
 import { type Call, each, type Handlers, type Session } from '../session.ts'
 import { type AckBatch, acksIn, ackTypes } from './locks.ts'
-import { keyOf, type Outcome, ofShares, type Place, ShareSession } from './session.ts'
+import { keyOf, type Outcome, ofShares, type Place, type ShareSession } from './session.ts'
+import { type MemberName, ShareSessions } from './sessions.ts'
 import { requireShareGroup } from './settings.ts'
 
 type Acknowledging = Request<'shareAcknowledge'>
@@ -18,89 +18,57 @@ const memberIdCharsMax = 36
 /** Any peer can answer, so no response sends the client to another broker. */
 const noLeader = { currentLeader: { leaderId: -1, leaderEpoch: -1 } }
 
-/** The share sessions of each connection, by member and group. */
-const sessions = new WeakMap<Session['closed'], Map<string, ShareSession>>()
-
 export const shareFetchHandlers: Handlers<'shareFetch' | 'shareAcknowledge'> = {
   shareFetch: (request, call) =>
     attempt(async () => {
       const { shareSessionEpoch: epoch, maxRecords, maxBytes, maxWaitMs, isRenewAck } = request
       const asked = askedIn(request)
-      const key = memberKeyOf(request, call)
+      const { session } = call
+      const member = memberIn(request, session)
       if (isRenewAck && [maxRecords, maxBytes, maxWaitMs, request.minBytes].some((limit) => limit !== 0))
         fail('INVALID_REQUEST', 'A request that renews locks cannot fetch records.')
       if (epoch === opens && asked.some(({ batches }) => batches.length > 0))
         fail('INVALID_REQUEST', 'The first request of a share session cannot have acknowledgements.')
-      const share = epoch === opens ? open(key, request, call) : resume(key, request, call)
+      const share = epoch === opens ? ShareSessions.of(session).open(member, call) : resume(member, request, call)
       if (epoch !== closes) changePartitions(share, asked, request)
-      const settling = settle(share, asked, request)
+      const settling = settle(share, asked, request, session)
       const isExact = request.shareAcquireMode === recordLimit
       const room = { records: maxRecords, bytes: Math.min(maxBytes, limits.kafkaFetchBytesMax), isExact }
       const isFetching = epoch !== closes && room.records > 0 && room.bytes > 0
-      const [settled, fetched] = await Promise.all([settling, isFetching ? share.fetch(room, maxWaitMs, settling) : []])
-      if (epoch === closes) await close(key, call)
+      const fetching = isFetching ? share.fetch(session, room, maxWaitMs, settling) : []
+      const [settled, fetched] = await Promise.all([settling, fetching])
+      if (epoch === closes) await ShareSessions.of(session).close(member, share)
       const listed = epoch === opens ? asked : []
       return { acquisitionLockTimeoutMs: share.settings.lockMs, responses: byTopic(merged(listed, settled, fetched)) }
     }),
 
   shareAcknowledge: (request, call) =>
     attempt(async () => {
-      const key = memberKeyOf(request, call)
+      const member = memberIn(request, call.session)
       if (request.shareSessionEpoch === opens)
         fail('INVALID_SHARE_SESSION_EPOCH', 'Only a fetch opens a share session.')
-      const share = resume(key, request, call)
-      const settled = await settle(share, askedIn(request), request)
-      if (request.shareSessionEpoch === closes) await close(key, call)
+      const share = resume(member, request, call)
+      const settled = await settle(share, askedIn(request), request, call.session)
+      if (request.shareSessionEpoch === closes) await ShareSessions.of(call.session).close(member, share)
       const responses = byTopic(settled.map((result) => ({ ...result, ...noLeader })))
       return { acquisitionLockTimeoutMs: share.settings.lockMs, responses }
     }),
 }
 
-function memberKeyOf({ groupId, memberId, shareSessionEpoch }: Acknowledging, { session }: Call): string {
+function memberIn({ groupId, memberId, shareSessionEpoch }: Acknowledging, session: Session): MemberName {
   if (groupId === null) fail('INVALID_REQUEST', 'The group id is missing.')
   if (groupId === '')
     fail(shareSessionEpoch === opens ? 'INVALID_REQUEST' : 'SHARE_SESSION_NOT_FOUND', 'The group id is empty.')
   requireShareGroup(session, groupId)
   if (!memberId || memberId.length > memberIdCharsMax) fail('INVALID_REQUEST', 'The member id is invalid.')
-  return JSON.stringify([groupId, memberId])
+  return { groupId, memberId }
 }
 
-function sessionsOf({ closed, scope }: Session): Map<string, ShareSession> {
-  return getOrAdd(sessions, closed, () => {
-    const own = new Map<string, ShareSession>()
-    closed.addEventListener('abort', () => {
-      for (const share of own.values()) scope.clock.tasks.run('close a share session', share.close())
-      own.clear()
-    })
-    return own
-  })
-}
-
-/** A member that opens its session again keeps its locks. */
-function open(key: string, { groupId }: Acknowledging, { session, clientId }: Call): ShareSession {
-  const own = sessionsOf(session)
-  if (session.closed.aborted) fail('SHARE_SESSION_NOT_FOUND')
-  if (!own.has(key) && own.size >= limits.kafkaShareSessionsMax) fail('SHARE_SESSION_LIMIT_REACHED')
-  const name = clientId.slice(0, limits.servedNameCharsMax)
-  const share = getOrAdd(own, key, () => new ShareSession(session, groupId as string, name))
-  share.refresh(session)
-  share.forget()
-  share.epoch = 1
-  return share
-}
-
-function resume(key: string, { shareSessionEpoch: epoch }: Acknowledging, { session }: Call): ShareSession {
-  const share = sessionsOf(session).get(key) ?? fail('SHARE_SESSION_NOT_FOUND')
+function resume(member: MemberName, { shareSessionEpoch: epoch }: Acknowledging, { session }: Call): ShareSession {
+  const share = ShareSessions.of(session).resume(member, session)
   if (epoch !== closes && epoch !== share.epoch) fail('INVALID_SHARE_SESSION_EPOCH')
-  share.refresh(session)
-  share.epoch = (share.epoch % (2 ** 31 - 1)) + 1
+  share.advance()
   return share
-}
-
-async function close(key: string, { session }: Call): Promise<void> {
-  const share = sessionsOf(session).get(key)
-  sessionsOf(session).delete(key)
-  await share?.close()
 }
 
 function askedIn({ topics }: Acknowledging): Asked[] {
@@ -111,8 +79,7 @@ function askedIn({ topics }: Acknowledging): Asked[] {
 
 function changePartitions(share: ShareSession, asked: readonly Asked[], request: Request<'shareFetch'>): void {
   const added = asked.filter((place) => !share.has(place)).length
-  const all = [...sessionsOf(share.session).values()].reduce((sum, { size }) => sum + size, added)
-  if (all > limits.kafkaSharePartitionsMax) fail('SHARE_SESSION_LIMIT_REACHED', 'The session has too many partitions.')
+  ShareSessions.of(share.session).requireRoom(share.session, added)
   for (const { topicId, partitionIndex } of asked) share.add({ topicId, partitionIndex })
   for (const { topicId, partitions } of request.forgottenTopicsData)
     share.forget(partitions.map((partitionIndex) => ({ topicId, partitionIndex })))
@@ -122,6 +89,7 @@ function settle(
   share: ShareSession,
   asked: readonly Asked[],
   { isRenewAck }: Acknowledging,
+  asking: Session,
 ): Promise<(Place & Partial<Failure>)[]> {
   return each(
     asked.filter(({ batches }) => batches.length > 0),
@@ -130,7 +98,7 @@ function settle(
         const acks = acksIn(batches, isRenewAck)
         if (!share.settings.mayRenew && acks.some(({ type }) => type === ackTypes.renew))
           fail('INVALID_RECORD_STATE', 'The group does not allow renewing locks.')
-        await share.acknowledge(place, acks)
+        await share.acknowledge(asking, place, acks)
         return {}
       }, ofShares)
       return { ...place, ...settled }

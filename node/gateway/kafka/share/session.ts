@@ -1,4 +1,4 @@
-/** A share session: the partitions that one member reads through one connection. It ends with that connection. */
+/** A share session: the partitions that one member reads. Each request has the permissions of its own connection. */
 import { limits } from '../../../base/limits.ts'
 import type { BrokerPartition } from '../../../broker/logs.ts'
 import { type Failure, fail, failureOf, type Replacements } from '../errors.ts'
@@ -31,6 +31,7 @@ export const ofShares: Replacements = {
 }
 
 export class ShareSession implements Member {
+  /** The connection that has opened the session last. */
   session: Session
   readonly group: string
   readonly clientId: string
@@ -41,7 +42,8 @@ export class ShareSession implements Member {
   readonly #entries = new Map<string, Entry>()
   #bytes = 0
   #wake: (() => void) | undefined
-  #isFetching = false
+  /** Identifies the fetch that may take records. */
+  #fetch: object | undefined
   #timer: { cancel(): void } | undefined
 
   constructor(session: Session, group: string, clientId: string) {
@@ -69,10 +71,21 @@ export class ShareSession implements Member {
     this.#wake?.()
   }
 
-  /** Call this for each request, so that changed configs and permissions apply. */
-  refresh(session: Session): void {
+  /** Starts the epochs again, with no partition to fetch. */
+  reopen(session: Session): void {
+    this.session.client.budget.hold(-this.#bytes)
+    session.client.budget.hold(this.#bytes)
     this.session = session
-    this.settings = shareSettingsOf(session, this.group)
+    this.#replaceFetch(undefined)
+    this.forget()
+    this.epoch = 0
+    this.advance()
+  }
+
+  /** Call this for each request. It also applies changed configs. */
+  advance(): void {
+    this.epoch = (this.epoch % (2 ** 31 - 1)) + 1
+    this.settings = shareSettingsOf(this.session, this.group)
   }
 
   has(place: Place): boolean {
@@ -90,31 +103,33 @@ export class ShareSession implements Member {
     for (const entry of entries) if (entry !== undefined) entry.isFetched = false
   }
 
-  async acknowledge(place: Place, acks: readonly Ack[]): Promise<void> {
-    this.#partitionAt(place)
+  async acknowledge(asking: Session, place: Place, acks: readonly Ack[]): Promise<void> {
+    partitionAt(asking, place)
     const consumer = this.#entries.get(keyOf(place))?.consumer ?? failUnlocked()
     await consumer.acknowledge(acks, this.session.scope.clock.now())
   }
 
   /** Borrows records while `settling` commits the request's acknowledgements, and then waits for the first records. */
-  async fetch(room: Room, waitMs: number, settling: Promise<unknown>): Promise<Outcome[]> {
+  async fetch(asking: Session, room: Room, waitMs: number, settling: Promise<unknown>): Promise<Outcome[]> {
     const { clock } = this.session.scope
     // Borrowing takes a round trip, so a member that never waits would get nothing.
     const endsAt = clock.now() + Math.min(Math.max(waitMs, limits.kafkaShareWaitMs), limits.logWaitMsMax)
     const fetched = [...this.#entries.values()].filter(({ isFetched }) => isFetched)
-    this.#isFetching = true
+    const own = {}
+    const isCurrent = () => this.#fetch === own
+    this.#replaceFetch(own)
     try {
-      const failures = fetched.flatMap((entry) => this.#want(entry, room.records))
+      const failures = fetched.flatMap((entry) => this.#want(asking, entry, room.records))
       await settling
       const hasNews = () => fetched.some(({ consumer }) => consumer?.ended !== undefined || consumer?.hasRecords)
       // Otherwise, a slow member would only ever get the records of the leader that responds first.
       const isResuming = () => fetched.some(({ consumer }) => consumer?.isResuming && consumer.ended === undefined)
-      while (failures.length === 0 && (!hasNews() || isResuming()) && clock.now() < endsAt && this.#timer !== undefined)
+      while (failures.length === 0 && (!hasNews() || isResuming()) && clock.now() < endsAt && isCurrent())
         await this.#news(endsAt - clock.now())
-      if (this.session.client.hasGivenUp) return []
-      return [...failures, ...fetched.flatMap((entry) => this.#take(entry, room))]
+      if (asking.client.hasGivenUp || !isCurrent()) return []
+      return [...failures, ...fetched.flatMap((entry) => this.#take(asking, entry, room))]
     } finally {
-      this.#isFetching = false
+      if (isCurrent()) this.#fetch = undefined
     }
   }
 
@@ -124,13 +139,19 @@ export class ShareSession implements Member {
     this.#timer = undefined
     const leaving = [...this.#entries.values()].map((entry) => this.#leave(entry))
     this.#entries.clear()
-    this.onNews()
+    this.#replaceFetch(undefined)
     await Promise.all(leaving)
   }
 
-  #want(entry: Entry, records: number): Outcome[] {
+  /** A fetch that still waits on another connection ends without records, because its client has moved on. */
+  #replaceFetch(fetch: object | undefined): void {
+    this.#fetch = fetch
+    this.onNews()
+  }
+
+  #want(asking: Session, entry: Entry, records: number): Outcome[] {
     try {
-      const partition = this.#partitionAt(entry.place)
+      const partition = partitionAt(asking, entry.place)
       if (partition.isOffline) fail('NOT_LEADER_OR_FOLLOWER', 'the partition has no majority of its replicas')
       entry.consumer ??= new SharePartition(this, partition)
       entry.consumer.want(Math.min(records, this.settings.locksMax))
@@ -140,7 +161,7 @@ export class ShareSession implements Member {
     }
   }
 
-  #take(entry: Entry, room: Room): Outcome[] {
+  #take(asking: Session, entry: Entry, room: Room): Outcome[] {
     const { consumer, place } = entry
     const { clock } = this.session.scope
     entry.wantedAt = clock.now()
@@ -150,8 +171,8 @@ export class ShareSession implements Member {
       if (consumer.ended !== undefined) throw consumer.ended.error
       if (!consumer.hasRecords || room.records <= 0 || room.bytes <= 0) return []
       // The rights may have been revoked while the request waited.
-      requireShareGroup(this.session, this.group)
-      this.#partitionAt(place)
+      requireShareGroup(asking, this.group)
+      partitionAt(asking, place)
     } catch (error) {
       clock.tasks.run('leave a share group', this.#leave(entry))
       return [{ ...place, ...failureOf(error, ofShares) }]
@@ -161,10 +182,6 @@ export class ShareSession implements Member {
     this.#entries.delete(keyOf(place))
     this.#entries.set(keyOf(place), entry)
     return [{ ...place, ...taken }]
-  }
-
-  #partitionAt({ topicId, partitionIndex }: Place): BrokerPartition {
-    return partitionOf(topicOf(this.session, { topicId }, 'read'), partitionIndex)
   }
 
   #leave(entry: Entry): Promise<void> | undefined {
@@ -194,12 +211,16 @@ export class ShareSession implements Member {
     for (const [key, entry] of this.#entries) {
       const { consumer, isFetched, wantedAt } = entry
       consumer?.expire(now)
-      if (!isFetched || (!this.#isFetching && now - wantedAt >= limits.kafkaShareWaitMs)) consumer?.pause()
+      if (!isFetched || (this.#fetch === undefined && now - wantedAt >= limits.kafkaShareWaitMs)) consumer?.pause()
       if (isFetched || consumer?.hasLocks) continue
       this.#entries.delete(key)
       clock.tasks.run('leave a share group', this.#leave(entry))
     }
   }
+}
+
+function partitionAt(session: Session, { topicId, partitionIndex }: Place): BrokerPartition {
+  return partitionOf(topicOf(session, { topicId }, 'read'), partitionIndex)
 }
 
 export function keyOf({ topicId, partitionIndex }: Place): string {
