@@ -4,7 +4,7 @@
  */
 import type { TopicName } from '../base/types.ts'
 import { storedNameOf } from '../base/wire/namespace.ts'
-import { isSubjectName } from '../base/wire/subject.ts'
+import { isSubjectFilter, isSubjectName } from '../base/wire/subject.ts'
 import { type Guard, sharePrefix } from './guard.ts'
 import type { Parameters } from './parameters.ts'
 import type { User } from './permissions.ts'
@@ -16,6 +16,13 @@ const feedsSubjects = 'feeds_subjects'
 /** Converts a subject or a filter. */
 export function routeOfSubject(name: string): string {
   return name.replaceAll('/', '.').replaceAll('+', '*')
+}
+
+/** Returns the filter for the subjects of a filter's routing keys, or undefined if that is the filter itself. */
+export function filterOfRoute(filter: string): string | undefined {
+  const levels = filter.split(/[./]/).map((level) => (level === '*' ? '+' : level))
+  const routed = levels.join('/')
+  return routed !== filter && isSubjectFilter(routed) ? routed : undefined
 }
 
 /** Returns the subjects that also get a message, which has passed these exchanges. */

@@ -5,6 +5,7 @@ import { type ClientLimits, Deliveries } from './deliveries.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
 import { checkProperties, subscribeOptions } from './options.ts'
 import { Publisher } from './publisher.ts'
+import { RoutedFilters } from './routed-filters.ts'
 import { isShared, Shares } from './shares.ts'
 import { type Link, stateOf, tagOf } from './state.ts'
 
@@ -13,6 +14,7 @@ export class MqttClient {
   readonly publisher: Publisher
   readonly deliveries: Deliveries
   readonly #shares: Shares
+  readonly #filters: RoutedFilters
 
   constructor(link: Link, clientLimits: ClientLimits) {
     const { session, reading } = link
@@ -21,6 +23,7 @@ export class MqttClient {
     this.publisher = new Publisher(link, state.received)
     this.deliveries = new Deliveries(link, state.sent, clientLimits, () => this.#onRoom())
     this.#shares = new Shares(link, this.deliveries, state.shares)
+    this.#filters = new RoutedFilters(link)
     this.publisher.marksOrigin = reading.filters().some((text) => reading.filter(text)?.notFrom !== undefined)
     session.describe = () => ({
       sent: this.deliveries.stored(),
@@ -112,12 +115,19 @@ export class MqttClient {
     id: number,
     add: (request: FilterRequest) => void,
   ): void | Promise<void> {
-    const { reading, clientId } = this.link
+    const { clientId } = this.link
     const tag = tagOf(id, rap === true)
     if (isShared(topic)) return this.#shares.add(topic, qos, tag)
-    const retained = rh === 0 || (rh === 1 && reading.filter(topic) === undefined)
+    const isNew = !this.#filters.has(topic)
+    const retained = rh === 0 || (rh === 1 && isNew)
     this.publisher.marksOrigin ||= nl === true
-    return add({ filter: { filter: topic, qos, tag, notFrom: nl ? clientId : undefined }, retained })
+    add({ filter: { filter: topic, qos, tag, notFrom: nl ? clientId : undefined }, retained })
+    try {
+      this.#filters.onAdded(topic)
+    } catch (error) {
+      if (isNew) this.#filters.delete(topic)
+      throw error
+    }
   }
 
   async #unsubscribe({ messageId, unsubscriptions }: IUnsubscribePacket): Promise<void> {
@@ -129,7 +139,7 @@ export class MqttClient {
     await this.deliveries.acknowledged
     const granted: number[] = []
     for (const topic of unsubscriptions) {
-      const wasKnown = isShared(topic) ? await this.#shares.delete(topic) : reading.delete(topic)
+      const wasKnown = isShared(topic) ? await this.#shares.delete(topic) : this.#filters.delete(topic)
       granted.push(wasKnown ? reasons.success : reasons.noSubscription)
     }
     if (granted.includes(reasons.success)) await session.saveIfDurable()

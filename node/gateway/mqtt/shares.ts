@@ -11,6 +11,7 @@ import type { Consumer, Sink } from '../../broker/consumer.ts'
 import { BrokerError, brokerErrors } from '../../broker/errors.ts'
 import { sharePrefix } from '../../broker/guard.ts'
 import type { Qos } from '../../broker/subjects.ts'
+import { filterOfRoute } from '../../broker/topic-exchange.ts'
 import type { Deliveries } from './deliveries.ts'
 import { MqttError, reasonOf, reasons } from './errors.ts'
 import type { Link, StoredState } from './state.ts'
@@ -122,6 +123,8 @@ export class Shares {
     // An existing queue may have the default limit on deliveries, but MQTT has no limit.
     await queue.addRules({}, { maxReceives: 0 })
     await scope.subjects.bind(name, { filter })
+    const twin = this.#link.exchange && filterOfRoute(filter)
+    if (twin !== undefined) await scope.subjects.bind(name, { filter: twin })
     // A message that was sent directly to the queue has no subject.
     const subjectOf = (headers: Headers) => headers[subjectHeaders.name] ?? filter
     const sink: Sink = {

@@ -52,6 +52,16 @@ export function tagOf(subscriptionId: number, keepsRetain: boolean): number {
   return 2 * subscriptionId + Number(keepsRetain)
 }
 
+/** A negative tag has the same options, and marks a filter that the gateway has added. See `routed-filters.ts`. */
+export function twinTagOf(tag = 0): number {
+  return -1 - tag
+}
+
+export function isTwinTag(tag = 0): boolean {
+  return tag < 0
+}
+
 export function optionsIn(tag = 0): { subscriptionId: number; keepsRetain: boolean } {
-  return { subscriptionId: Math.floor(tag / 2), keepsRetain: tag % 2 === 1 }
+  const packed = isTwinTag(tag) ? twinTagOf(tag) : tag
+  return { subscriptionId: Math.floor(packed / 2), keepsRetain: packed % 2 === 1 }
 }

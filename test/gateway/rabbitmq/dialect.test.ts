@@ -65,6 +65,41 @@ async function subscriberOf(use, filter: string) {
   return { ...device, channel, peer: endpoint.peer }
 }
 
+test('a filter with a dot or a star gets the messages of its routing keys, and each once', async ({ use }) => {
+  for (const filter of ['spBv1.0/plant/#', 'spBv1.0/*/press', '$share/nodes/spBv1.0/+/press']) {
+    const { channel, client, got } = await subscriberOf(use, filter)
+    for (const key of ['spBv2.0.plant.press', 'spBv1.0.plant.press'])
+      channel.publish('amq.topic', key, Buffer.from('1'))
+    await until(() => got.length > 0)
+    await client.publishAsync('spBv1/0/plant/press', '2', { qos: 1 })
+    await until(() => got.length > 1)
+    assert.equal(got, ['spBv1/0/plant/press 1', 'spBv1/0/plant/press 2'], filter)
+  }
+})
+
+test('the spellings of a routing key are separate subscriptions, also in a resumed session', async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  const [channel, mqtt] = [await channelTo(use, endpoint), use(await serveMqtt({ peer: endpoint.peer, ...rabbit }))]
+  const session = { clientId: 'node', clean: false, properties: { sessionExpiryInterval: 60 } }
+  const send = async (...keys) => {
+    for (const key of keys) channel.publish('amq.topic', key, Buffer.from('1'))
+    await channel.waitForConfirms()
+  }
+  const { client: before } = await deviceOf(use, mqtt, session)
+  await before.subscribeAsync(['a.b/c', 'a/b.c', 'a/b/c', 'x.y', 'x/y', 'end'], { qos: 1 })
+  await before.endAsync()
+  const { client, got } = await deviceOf(use, mqtt, session)
+  const reached = async (...dropped) => {
+    for (const filter of dropped) await client.unsubscribeAsync(filter)
+    await send('a.b.c', 'x.y', 'end')
+    await until(() => got.includes('end 1'))
+    return got.splice(0).slice(0, -1)
+  }
+  assert.equal(await reached('a/b/c', 'x.y'), ['a/b/c 1', 'x/y 1'])
+  assert.equal(await reached('a/b/c', 'a.b/c', 'x/y'), ['a/b/c 1'])
+  assert.equal(await reached('a/b.c'), [])
+})
+
 test('the dead letters of each kind of queue reach MQTT through amq.topic', async ({ use }) => {
   const { channel, got } = await subscriberOf(use, 'late/#')
   const kinds = { classic: {}, quorum: { arguments: { 'x-queue-type': 'quorum' } }, exclusive: { exclusive: true } }
