@@ -71,7 +71,7 @@ function missedFindings({ name }: LinkSummary, flow: LinkFlow): Finding[] {
     risk(
       'link-missed',
       `Link ${name} has missed ${many(flow.missed, 'record')} of ${flowText(flow)}, which retention removed before they were sent.`,
-      `Raise the log's retention on the ${flow.direction === 'in' ? 'site' : 'hub'}, so that it covers the longest outage.`,
+      `Raise the source's retention on the ${flow.direction === 'in' ? 'site' : 'hub'}, so that it covers the longest outage.`,
     ),
   ]
 }

@@ -34,6 +34,8 @@ export const linkLimits = {
   /** The versions of a subject, and their size, up to which links add schemas to it. At a limit, the flow waits. */
   meshLinkSchemasMax: 1_000,
   meshLinkSchemaBytesMax: 8 * MiB,
+  /** The stored place of a removed flow. A flow with a larger place, or beyond `meshLinkFlowsMax`, starts anew. */
+  meshLinkBookmarkBytesMax: 64 * KiB,
   /** The hubs of a site. More fail with `InvalidOption`. */
   meshLinkHubsMax: 16,
   /** The addresses of a hub that a site is told. */

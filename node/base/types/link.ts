@@ -39,7 +39,7 @@ export interface LinkFlow {
   /** The messages that wait at the source. Undefined if that is unknown, as it is for a site that is offline. */
   backlog?: number | undefined
   oldestAgeMs?: number | undefined
-  /** The records that a log's retention has removed before they were sent. */
+  /** The records that the retention of a log, stream or topic has removed before they were sent. */
   missed?: number | undefined
   /** Why the flow waits, although the link is connected. */
   problem?: string | undefined

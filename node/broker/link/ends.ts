@@ -1,7 +1,9 @@
 /** Brings this cluster's ends of a link in line with a change of its flows. */
+import { forgetBookmarks } from './bookmarks.ts'
 import type { LinkParts } from './destinations.ts'
+import { hubTables, siteTables } from './entries.ts'
 import { channelsOf } from './flows.ts'
-import { create, forgetSource, prepareSource } from './sources.ts'
+import { bookmarkSource, create, type End, forgetSource, prepareSource } from './sources.ts'
 
 type Change = readonly [before: readonly string[], after: readonly string[]]
 
@@ -25,10 +27,19 @@ export async function changeEnds(
     Array.from(channelsOf(after).values(), (channel) => ({ link, namespace, channel }))
   const gone = ([before, after]: Change) =>
     present([[], before]).filter(({ channel }) => !channelsOf(after).has(channel.id))
+  const isDeleted = (hubTables.settings.get(parts, link) ?? siteTables.login.get(parts, link)) === undefined
+  const endSource = async (end: End): Promise<void> => {
+    try {
+      if (!isDeleted) await bookmarkSource(parts, end)
+    } finally {
+      await forgetSource(parts, end)
+    }
+  }
   const results = await Promise.allSettled([
     ...present(sent).map((end) => prepareSource(parts, end, wanted)),
     ...present(received).map((end) => create(parts, end, 'destination')),
-    ...gone(sent).map((end) => forgetSource(parts, end)),
+    ...gone(sent).map(endSource),
+    isDeleted ? forgetBookmarks(parts, link) : undefined,
   ])
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }

@@ -48,9 +48,23 @@ export const siteTables = {
   consent: new Table('uplink-consent/', z.object({ in: texts, out: texts, all: z.boolean().optional() })),
 }
 
+const index = z.int().min(0)
+
+/** The source's entries, by the name of the link and the hash of the flow. See `bookmarks.ts`. */
+export const bookmarks = new Table(
+  'link-bookmark/',
+  z.object({
+    /** For a log or a stream: its id, and the next offset of each partition. */
+    log: z.object({ id: z.string(), next: z.array(index) }).optional(),
+    /** For each feed of a topic: the records that were sent, and how many were removed before the flow began. */
+    sent: z.record(z.string(), z.object({ low: index, ranges: z.array(z.tuple([index, index])) })).optional(),
+    removed: z.record(z.string(), index).optional(),
+  }),
+)
+
 const mesh = new Table('link-mesh/', meshId)
 
-export const linkKinds = [...Object.values(hubTables), ...Object.values(siteTables), listeners, mesh]
+export const linkKinds = [...Object.values(hubTables), ...Object.values(siteTables), listeners, bookmarks, mesh]
 
 export function hashOf(text: string): string {
   return hash('sha256', text, 'base64url')

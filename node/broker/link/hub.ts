@@ -8,6 +8,7 @@ import { WireError } from '../../base/wire/error.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { flowErrors } from '../../messaging/forward/forwarder.ts'
 import type { LinkSocket } from '../../network/host/link-host.ts'
+import { forgetBookmarks } from './bookmarks.ts'
 import { LinkConnection } from './connection.ts'
 import type { LinkParts } from './destinations.ts'
 import { agreed, hashOf, hubTables, listeners, meshIdOf } from './entries.ts'
@@ -168,7 +169,7 @@ export class Hub {
     if (connection.isEnded) return undefined
     connection.admit()
     const pace: Passage['pace'] = (direction, bytes) => this.#pace(link, direction, bytes)
-    const passage = { parts, connection, link, namespace, mesh, otherMesh, pace }
+    const passage = { parts, connection, link, namespace, mesh, otherMesh, pace, isHub: true }
     const outbound: Outbound = new Outbound(passage, () => flowsOf(parts, link).out)
     const guest = {
       link,
@@ -215,6 +216,7 @@ export class Hub {
     if (!site?.isSuccessor) return
     // The forwarders of the earlier site must have saved their progress.
     await parts.steady.tasks.sleep(limits.forwardSlowMs)
+    await forgetBookmarks(parts, link)
     const channels = () => channelsOf(flowsOf(parts, link).out)
     const wanted = () => channels().get('subject')?.names ?? []
     for (const channel of channels().values()) await rewindSource(parts, { link, namespace, channel }, wanted)

@@ -4,6 +4,7 @@
  *
  * - `hub.ts` admits sites and `site.ts` dials. Both use `connection.ts`, which speaks `frames.ts`.
  * - `outbound.ts` forwards from `sources.ts`, and `inbound.ts` stores in `destinations.ts`. `crossing.ts` lies between.
+ * - `schemas.ts` and `layout.ts` carry what messages mean, `paths.ts` guards logs, and `echoes.ts` retained values.
  * - `entries.ts` has the settings in the registry, and `summary.ts` reports.
  */
 import { z } from 'zod'
@@ -31,6 +32,7 @@ import { pause } from '../../messaging/forward/forwarder.ts'
 import { isLoopback, withoutPeerId } from '../../network/host/address.ts'
 import { type LinkListener, listenForLinks } from '../../network/host/link-host.ts'
 import type { Table } from '../forward/table.ts'
+import { forgetBookmarks } from './bookmarks.ts'
 import type { LinkParts } from './destinations.ts'
 import { changeEnds } from './ends.ts'
 import {
@@ -202,6 +204,8 @@ export class Links implements MeshLinks {
     await (parts.view.current() ?? parts.view.refresh())
     const [settings, before] = [this.check(name, given), flowsOf(parts, name)]
     await meshIdOf(parts)
+    // A deletion may have failed halfway, and a new site must not continue at the places of an earlier site.
+    if (hubTables.settings.get(parts, name) === undefined) await forgetBookmarks(parts, name)
     await hubTables.settings.put(parts, name, settings)
     await this.#changeEnds(name, settings.namespace, before)
   }
@@ -319,6 +323,7 @@ export class Links implements MeshLinks {
     if (known === undefined && siteTables.login.all(parts).length >= limits.meshLinkHubsMax)
       throw optionError('link', `this cluster is the site of ${limits.meshLinkHubsMax} hubs, which is the limit`)
     const key = known?.key ?? (await agreed(parts, `uplink-key/${hub}/${link}`, randomText(parts, 32)))
+    if (known === undefined) await forgetBookmarks(parts, link)
     const [before, consent] = [acceptedFlows(parts, link), siteTables.consent.get(parts, link)]
     await siteTables.consent.put(parts, link, {
       ...consent,

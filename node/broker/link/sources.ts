@@ -7,6 +7,7 @@ import { ownPrefix, sendHeaders } from '../../base/message/headers.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { ClusterInventory, TopicName } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Source } from '../../messaging/forward/forwarder.ts'
 import { type LogSourceRecord, openLogSource } from '../../messaging/forward/log-source.ts'
@@ -19,9 +20,11 @@ import { PublicLogGroup } from '../../messaging/log-group/group.ts'
 import { codecOf } from '../../messaging/topic/codec.ts'
 import type { ForwardParts } from '../forward/parts.ts'
 import { forgetSubjects, openSubjectSource, prepareSubjects, type SubjectCursor } from '../forward/subject-source.ts'
+import { addToBookmark, bookmarkOf } from './bookmarks.ts'
 import { type Channel, filterCovers } from './flows.ts'
 import type { ChannelReport } from './frames.ts'
 import { createLog } from './layout.ts'
+import { countMissed, lossesOf, removedIn, sentOf } from './topic-progress.ts'
 
 /** One end of a channel. */
 export interface End {
@@ -39,7 +42,7 @@ export function storedOf({ namespace, channel }: End): TopicName {
 }
 
 /** Whether the flow names a queue that lends no messages. A link copies such a stream as it copies a log. */
-export function isStream({ queues }: ForwardParts, end: End): boolean {
+function isStream({ queues }: ForwardParts, end: End): boolean {
   return end.channel.kind === 'queue' && queues.rules.catalog.rulesOf(storedOf(end))?.isStream === true
 }
 
@@ -69,18 +72,33 @@ export async function create(parts: ForwardParts, end: End, role: 'source' | 'de
 
 /** Makes the source keep its messages for the link. `wanted` returns the channel's present filters. */
 export async function prepareSource(parts: ForwardParts, end: End, wanted: () => readonly string[]): Promise<void> {
-  const { logs, topics } = parts
-  const [{ kind }, name] = [end.channel, storedOf(end)]
+  const { logs } = parts
+  const { kind } = end.channel
   await create(parts, end, 'source')
   if (kind === 'subject') return prepareSubjects(parts, subjectCursorOf(end, wanted))
-  if (kind === 'topic') {
-    const source = await openTopicSource(topics, name, cursorOf(end)).catch(expecting('SubscriptionInUse'))
-    return void (await source?.close())
-  }
+  if (kind === 'topic') return prepareTopic(parts, end)
   const log = logOf(parts, end)
   // A backup must have the names of the records, even if it is taken before the first connection.
   await Promise.all((log ? topicsOf(log) : []).map((topic) => logs.origins.upTo(topic, -1)))
-  if (isReadByGroup(parts, end) && log !== undefined) await groupOf(parts, end).beginAtEarliest(topicsOf(log))
+  if (isReadByGroup(parts, end) && log !== undefined) await beginGroup(parts, end, log)
+}
+
+async function prepareTopic(parts: ForwardParts, end: End): Promise<void> {
+  const { topics } = parts
+  const name = storedOf(end)
+  const isNew = bookmarkOf(parts, end) === undefined && !(await topics.cursors(name)).has(cursorOf(end))
+  const source = await openTopicSource(topics, name, cursorOf(end)).catch(expecting('SubscriptionInUse'))
+  try {
+    const removed = isNew ? await removedIn(parts, name) : undefined
+    if (removed?.size) await addToBookmark(parts, end, { removed: Object.fromEntries(removed) })
+  } finally {
+    await source?.close()
+  }
+}
+
+function beginGroup(parts: ForwardParts, end: End, log: LogEntry): Promise<void> {
+  const marked = bookmarkOf(parts, end)?.log
+  return groupOf(parts, end).begin(topicsOf(log), marked?.id === log.id ? marked.next : [])
 }
 
 /** Makes the source send its copies again, for a site that has none of them. The backlog of subjects stays. */
@@ -100,26 +118,42 @@ export async function openSource(
 ): Promise<Source> {
   const { logs, topics, queues, steady: clock, leases } = parts
   const [{ kind }, name] = [end.channel, storedOf(end)]
+  const { origins } = logs
+  const openGroup = async (log: LogEntry, contentOf: (record: LogSourceRecord) => Content): Promise<Source> => {
+    // The peer that has added the flow again may not have begun the group yet.
+    if (bookmarkOf(parts, end) !== undefined) await beginGroup(parts, end, log)
+    return openLogSource({ id: log.id, group: groupOf(parts, end), origins, contentOf })
+  }
   await create(parts, end, 'source')
   switch (kind) {
     case 'subject':
       return openSubjectSource(parts, subjectCursorOf(end, wanted), run)
     case 'topic':
-      return openTopicSource(topics, name, cursorOf(end))
-    case 'log': {
-      const { id } = await logs.naming.lookUp(name)
-      return openLogSource({ id, group: groupOf(parts, end), origins: logs.origins, contentOf })
-    }
+      return openTopicSource(topics, name, cursorOf(end), bookmarkOf(parts, end)?.sent)
+    case 'log':
+      return openGroup(await logs.naming.lookUp(name), contentOf)
     case 'queue': {
-      const { origins } = logs
       const log = isStream(parts, end) ? logOf(parts, end) : undefined
-      if (log !== undefined)
-        return openLogSource({ id: log.id, group: groupOf(parts, end), origins, contentOf: streamContentOf })
+      if (log !== undefined) return openGroup(log, streamContentOf)
       const open = (queue: TopicName) => queues.openWithCurrentSettings(queue)
       const own = { clock, leases, origins, catalog: logs.queues.catalog, open, isStream: () => isStream(parts, end) }
       return openQueueSource(own, { name, flow: `${end.link}/${name}` }, run)
     }
   }
+}
+
+/** Call this before `forgetSource`, if the flow may return. */
+export async function bookmarkSource(parts: ForwardParts, end: End): Promise<void> {
+  if (end.channel.kind === 'topic') {
+    const cursor = (await parts.topics.cursors(storedOf(end))).get(cursorOf(end))
+    if (cursor !== undefined) await addToBookmark(parts, end, { sent: sentOf(cursor, bookmarkOf(parts, end)) })
+    return
+  }
+  const log = isReadByGroup(parts, end) ? logOf(parts, end) : undefined
+  if (log === undefined) return
+  const { partitions } = await groupOf(parts, end).status()
+  const next = partitions.map((partition) => partition.next ?? 0)
+  if (next.some((offset) => offset > 0)) await addToBookmark(parts, end, { log: { id: log.id, next } })
 }
 
 export async function forgetSource(parts: ForwardParts, end: End): Promise<void> {
@@ -143,6 +177,13 @@ export function backlogsIn(
     ),
     ...sessions.map((each) => [`subject ${each.namespace} ${each.name}`, each] as const),
   ])
+  // Many links can share a topic.
+  const losses = new Map<TopicName, ReturnType<typeof lossesOf>>()
+  const missedInTopic = async (end: End): Promise<number | undefined> => {
+    const { removed, cursors } = await getOrAdd(losses, storedOf(end), () => lossesOf(parts, storedOf(end)))
+    const cursor = cursors?.get(cursorOf(end))
+    return cursor && countMissed(removed, cursor, bookmarkOf(parts, end))
+  }
   return async (end) => {
     const { kind, id: channel } = end.channel
     const place = kind === 'subject' ? `${end.namespace} ${sessionOf(end)}` : storedOf(end)
@@ -152,7 +193,8 @@ export function backlogsIn(
     const group = isReadByGroup(parts, end) ? groupOf(parts, end) : undefined
     const asking = group?.status().catch(expecting(...operatingErrors))
     const status = asking && (await waitAtMost(parts.steady, limits.forwardSlowMs, asking))
-    const missed = status?.partitions.reduce((sum, { missed }) => sum + missed, 0)
+    const missed =
+      kind === 'topic' ? await missedInTopic(end) : status?.partitions.reduce((sum, { missed }) => sum + missed, 0)
     return { channel, backlog: backlog ?? status?.lag, oldestAgeMs, missed: missed || undefined }
   }
 }

@@ -4,25 +4,31 @@ import type { Message, TopicName } from '../../base/types.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import { appendDeadLetter } from '../lending/dead-letter.ts'
 import { codecOf } from '../topic/codec.ts'
+import { type DoneRanges, isDone } from '../topic/done-ranges.ts'
 import type { Topics } from '../topic/topics.ts'
 import { FlowBlocked, type Source } from './forwarder.ts'
 import type { Content, Parcel } from './parcel.ts'
 
+/** `sent` has the records of each feed that an earlier subscription has forwarded. */
 export async function openTopicSource(
   topics: Topics,
   topic: TopicName,
   name: string,
+  sent: Readonly<Record<string, DoneRanges>> = {},
 ): Promise<Source<Parcel & { ack(): Promise<void> }>> {
   const subscription = topics.own<Uint8Array>(topic, codecOf('bytes')).subscribe({ name, from: 'earliest' })
   await subscription.ready
   const batches = subscription.batches()[Symbol.asyncIterator]()
+  const isSent = ({ feed, index }: Message<Uint8Array>): boolean =>
+    sent[feed] !== undefined && isDone(sent[feed], index)
   let read: Message<Uint8Array>[] = []
   return {
     async take(max) {
-      if (read.length === 0) {
+      while (read.length === 0) {
         const next = await batches.next()
         if (next.done) throw new FlowBlocked(`the subscription to topic ${topic} has ended`)
-        read = next.value
+        await Promise.all(new Set(next.value.filter(isSent).map(({ ack }) => ack())))
+        read = next.value.filter((message) => !isSent(message))
       }
       return read.splice(0, max).map(({ feed, index, value, key, headers, ack }) => ({
         origin: feed,

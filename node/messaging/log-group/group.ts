@@ -335,9 +335,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
   }
 
   /** Makes a new group count what it misses. Unlike a seek, this changes nothing for a member that has begun. */
-  async beginAtEarliest(topics: readonly TopicName[]): Promise<void> {
+  async begin(topics: readonly TopicName[], offsets: readonly number[] = []): Promise<void> {
     for (const [partition, topic] of topics.entries()) {
-      const value = (await this.#progressFrom(topic, partition, 'earliest')).encode(0, undefined)
+      const value = (await this.#progressFrom(topic, partition, offsets[partition] ?? 'earliest')).encode(0, undefined)
       await this.#parts.logs.setRegister(topic, { name: this.#register, value, expect: 0 })
     }
   }

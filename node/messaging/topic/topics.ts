@@ -39,7 +39,7 @@ import { Compaction } from './compaction.ts'
 import type { ConfirmOptions } from './confirm.ts'
 import type { CursorState } from './cursor.ts'
 import { CursorCompaction } from './cursor-compaction.ts'
-import { type SubscriptionSummary, subscriptionsOf } from './cursor-overview.ts'
+import { cursorsOf, type SubscriptionSummary, subscriptionsOf } from './cursor-overview.ts'
 import { FullWriter } from './full-writer.ts'
 import { patternIn } from './pattern.ts'
 import type { Patterns } from './patterns.ts'
@@ -265,6 +265,11 @@ export class Topics {
 
   subscriptions(topic: TopicName, withAges?: boolean): Promise<SubscriptionSummary[]> {
     return subscriptionsOf(topic, { ...this.#options, topics: this }, withAges)
+  }
+
+  /** Returns the shared cursors of a topic's subscriptions, by name. Rejects with `ReadTimeout`. */
+  cursors(topic: TopicName): ReturnType<typeof cursorsOf> {
+    return cursorsOf(topic, { ...this.#options, topics: this })
   }
 
   async #configure(topic: TopicName, change: TopicChange, codec: CodecName): Promise<TopicSettings> {
