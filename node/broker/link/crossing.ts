@@ -23,6 +23,7 @@ export interface Border {
   /** The ids of this cluster and of the cluster at the other end. */
   readonly mesh: string
   readonly otherMesh: string
+  readonly isHub: boolean
 }
 
 const { notBefore, expires, expiresDead, retained, level, dedup, dedupScope } = sendHeaders
@@ -107,7 +108,10 @@ export class Crossing {
       const place = hash('sha256', name, 'base64url').slice(0, 6)
       const [written, ...meshes] = given[linkHeaders.via]?.split(' ', hopsMax + 1) ?? []
       const path = written === place ? meshes.map((mesh) => mesh.slice(0, 16)) : []
-      const isRing = path.includes(entered) || path.length >= hopsMax
+      // A retained value returns from a hub to its site. See `echoes.ts`.
+      const { isHub, mesh, otherMesh } = this.#border
+      const mayReturn = kind === 'subject' && subjectHeaders.retain in given && entered === (isHub ? otherMesh : mesh)
+      const isRing = (path.includes(entered) && !mayReturn) || path.length >= hopsMax
       this.#last = { given, place: name, result: isRing ? undefined : convert(given, place, path) }
     }
     if (this.#last.result === undefined && kind === 'queue')

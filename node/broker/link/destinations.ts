@@ -16,6 +16,7 @@ import type { Envelope } from '../envelope.ts'
 import type { ForwardParts } from '../forward/parts.ts'
 import type { SubjectLogs } from '../forward/subject-logs.ts'
 import { retainedOrigin } from '../forward/subject-source.ts'
+import { isEcho, needlessEchoes } from './echoes.ts'
 import { filterCovers } from './flows.ts'
 import { type Layout, layOutLog, layOutTopic } from './layout.ts'
 import type { Paths } from './paths.ts'
@@ -57,8 +58,11 @@ export async function store(parts: LinkParts, end: Entrance, parcels: readonly P
       const topic = topics.own<Uint8Array>(name, codecOf('bytes'), topics.gate)
       return sending((parcel) => topic.publish(parcel.value, { key: parcel.key, headers: withId(parcel) }))(parcels)
     }
-    case 'subject':
-      return storeSubjects(parts, end, parcels)
+    case 'subject': {
+      const needless = await needlessEchoes(parts, end, parcels)
+      const unlessNeedless = (parcel: Parcel) => (needless.has(parcel) ? undefined : parcel)
+      return preparing(unlessNeedless, (kept) => storeSubjects(parts, end, kept))(parcels)
+    }
   }
 }
 
@@ -102,17 +106,20 @@ function queueStore({ logs, queues, clock }: LinkParts, end: End, name: TopicNam
  * A subject has no leader that could drop a repeat. So the bound logs get each message from the link itself, with the
  * position that it has at its source, and their bindings skip the published message.
  */
-async function storeSubjects(parts: LinkParts, end: End, parcels: readonly Parcel[]): Promise<Outcome> {
+async function storeSubjects(parts: LinkParts, end: Entrance, parcels: readonly Parcel[]): Promise<Outcome> {
   const { subjectLogs } = parts
   const isAllowed = ({ key = '' }: Parcel) =>
     isSubjectName(key) && end.channel.names.some((filter) => filterCovers(filter, key))
   if (!parcels.every(isAllowed)) throw new FlowBlocked('the link has no flow for the subject of a message')
   const logsOf = subjectLogs.matcher(end.namespace)
   const byLog = new Map<LogEntry, Parcel[]>()
-  for (const parcel of parcels)
-    for (const entry of parcel.origin.startsWith(retainedOrigin) ? [] : logsOf(parcel))
-      getOrAdd(byLog, entry, () => []).push(parcel)
   const storedIn = new Map<Parcel, string[]>()
+  for (const parcel of parcels) {
+    // The logs have stored an echo when it was first published.
+    if (isEcho(parcel, end.mesh)) for (const { id } of logsOf(parcel)) getOrAdd(storedIn, parcel, () => []).push(id)
+    else if (!parcel.origin.startsWith(retainedOrigin))
+      for (const entry of logsOf(parcel)) getOrAdd(byLog, entry, () => []).push(parcel)
+  }
   for (const [entry, own] of byLog) {
     const { count, refused, problem } = await subjectLogs.storeIn(entry, depositorOf(end))(own)
     if (count < own.length) return { count: 0, problem }

@@ -149,7 +149,7 @@ export class Site {
     }
     const isExpecting = () => !open.isAdmitted || open.outbound.isExpecting
     const connection: LinkConnection = new LinkConnection(socket, steady, 'site', { onFrame, isExpecting })
-    const passage = { parts, connection, link, namespace, mesh, otherMesh: login.hub }
+    const passage = { parts, connection, link, namespace, mesh, otherMesh: login.hub, isHub: false }
     const outbound = new Outbound(passage, () => acceptedFlows(parts, link).in)
     const open: Open = { connection, inbound: new Inbound(passage), outbound, isAdmitted: false }
     const stop = () => connection.end(signal.reason.message)

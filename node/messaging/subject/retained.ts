@@ -6,6 +6,7 @@
  * arrivals would get neither the message nor the retained value.
  */
 import { limits } from '../../base/limits.ts'
+import { stampHeaders } from '../../base/message/headers.ts'
 import type { Clock } from '../../base/ports.ts'
 import { setBounded } from '../../base/wire/maps.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
@@ -21,12 +22,18 @@ interface Row {
   offset: number
 }
 
+interface Removal {
+  readonly stamp: string
+  /** The link that has brought the removal. */
+  readonly link: string | undefined
+}
+
 export class RetainedValues {
   readonly follower: LogFollower
   readonly #clock: Clock
   readonly #rows = new SubjectTree<Row>()
   /** The stamps of the newest removals, because an older value may arrive late. */
-  readonly #removed = new Map<string, string>()
+  readonly #removed = new Map<string, Removal>()
 
   constructor(log: TopicLog, clock: Clock) {
     this.#clock = clock
@@ -47,11 +54,11 @@ export class RetainedValues {
       const name = stamp === undefined ? undefined : records.key(at)
       if (stamp === undefined || name === undefined) continue
       const row = this.#rows.get(name)
-      const known = row?.stamp ?? this.#removed.get(name) ?? ''
+      const known = row?.stamp ?? this.#removed.get(name)?.stamp ?? ''
       // An equal stamp is the same value. The compacted topic's record is preferred, because it outlives the message.
       if (stamp < known || (stamp === known && log !== this.follower.log)) continue
       this.#removed.delete(name)
-      if (records.value(at).length === 0) this.#remove(name, stamp)
+      if (records.value(at).length === 0) this.#remove(name, { stamp, link: records.headers(at)[stampHeaders.link] })
       else if (row === undefined) this.#rows.set(name, { name, stamp, log, offset: offset + at })
       else Object.assign(row, { stamp, log, offset: offset + at })
     }
@@ -63,14 +70,20 @@ export class RetainedValues {
   }
 
   /** Resolves with undefined if the subject has no retained value, or if the value has expired. */
-  async get(name: string): Promise<SubjectMessage | undefined> {
+  async get(name: string, { evenIfExpired = false } = {}): Promise<SubjectMessage | undefined> {
     const row = this.#rows.get(name)
     const message = row && (await messageAt(row.log, row.offset, true))
-    return message === undefined || isExpired(message.headers, this.#clock.now()) ? undefined : message
+    if (message === undefined || evenIfExpired) return message
+    return isExpired(message.headers, this.#clock.now()) ? undefined : message
   }
 
-  #remove(name: string, stamp: string): void {
+  /** Returns the name of a link if the subject's newest value is a removal that came over that link. */
+  removingLinkOf(name: string): string | undefined {
+    return this.#removed.get(name)?.link
+  }
+
+  #remove(name: string, removal: Removal): void {
     this.#rows.delete(name)
-    setBounded(this.#removed, name, stamp, limits.tableRemovedMax)
+    setBounded(this.#removed, name, removal, limits.tableRemovedMax)
   }
 }

@@ -265,6 +265,87 @@ test("a new log or topic gets its source's partitions, retention and compaction"
       )
   }))
 
+test('retained values that have changed on both sides converge, whatever the clocks say', () =>
+  linked({ site: { skewMs: 365 * 86_400_000 } }, async (world, [hub], [site]) => {
+    const retain = (peer, name, text) => peer.subjects({ codec: 'text' }).publish(name, text, { retain: true })
+    const stateOf = async (peer) =>
+      (await peer.subjects({ codec: 'text' }).retained('#')).map(({ subject, value }) => `${subject}: ${value}`).sort()
+    await site.subjects().bindLog('changes', 'both')
+    for (const name of ['hub-removes', 'site-removes']) await retain(hub, name, 'old')
+    await link(world, hub, site, { in: ['subject:#'], out: ['subject:#'] })
+    await world.sleep(5_000)
+    await world.partition([hub])
+    for (const [name, text] of Object.entries({ both: 'site', 'hub-removes': 'site', 'site-removes': '' }))
+      await retain(site, name, text)
+    for (const [name, text] of Object.entries({ both: 'hub', 'hub-removes': '', 'site-removes': 'hub' }))
+      await retain(hub, name, text)
+    await Promise.all([hub.restart(), site.restart()])
+    await world.heal()
+    await world.sleep(30_000)
+    for (const peer of [hub, site]) assert.equal(await stateOf(peer), ['both: site', 'hub-removes: site'])
+    assert.is((await recordsOf(site, 'changes', 'readRaw')).length, 2)
+
+    const subscription = site.subjects({ codec: 'text' }).subscribe('quiet')
+    await subscription.ready
+    const seen = collect(subscription)
+    for (const text of ['1', '2', '']) await retain(site, 'quiet', text)
+    await world.sleep(5_000)
+    assert.equal(valuesOf(seen), ['1', '2', ''])
+  }))
+
+test('a flow that is added again continues, and holds nothing meanwhile', () =>
+  linked({}, async (world, [hub], [site]) => {
+    const flows = { in: ['topic:in', 'log:in'], out: ['topic:out', 'log:out'] }
+    const send = async (n) => {
+      await Promise.all([site.topic('in').publish(n), site.log('in').append(n)])
+      await Promise.all([hub.topic('out').publish(n), hub.log('out').append(n)])
+      await world.sleep(10_000)
+    }
+    await link(world, hub, site, flows)
+    await send(0)
+    await hub.links.configure('shop', { in: [], out: [] })
+    await send(1)
+    assert.equal((await hub.inventory()).subscriptions, [])
+    // A new log has no positions, so it shows what the source sends.
+    await Promise.all([hub.log('in').delete(), site.log('out').delete()])
+    await Promise.all([hub.crash('power'), site.crash('power')])
+    await Promise.all([hub.restart(), site.restart()])
+    await hub.links.configure('shop', flows)
+    await world.sleep(20_000)
+    await send(2)
+    for (const [name, peer] of Object.entries({ in: hub, out: site })) {
+      assert.equal(valuesOf(await peer.read(name)), [0, 1, 2])
+      assert.equal(valuesOf(await recordsOf(peer, name)), [1, 2])
+    }
+    const next = await world.addPeer({ cluster: 'next' })
+    await link(world, hub, next, flows)
+    await world.sleep(10_000)
+    for (const all of [await next.read('out'), await recordsOf(next, 'out')]) assert.equal(valuesOf(all), [0, 1, 2])
+  }))
+
+test('retention that overtakes the flow of a topic is counted', () =>
+  linked({}, async (world, [hub], [site]) => {
+    const topic = hub.topic('prices')
+    const publishAndLose = async (values) => {
+      for (const n of values) await topic.publish(n)
+      await world.sleep(300_000)
+    }
+    await topic.configure({ retention: { maxAgeMs: 10_000 } })
+    await publishAndLose([0, 1])
+    await link(world, hub, site, { out: ['topic:prices'] })
+    await publishAndLose([2])
+    assert.is((await summaryOf(hub)).flows[0].missed, undefined)
+    await site.crash()
+    await reaches(world, hub, 'offline')
+    await publishAndLose([3, 4, 5])
+    assert.is((await summaryOf(hub)).flows[0].missed, 3)
+    await Promise.all([hub.restart(), site.restart()])
+    await reaches(world, hub, 'connected')
+    await hub.topic('prices').publish(6)
+    await world.sleep(2_000)
+    assert.equal([valuesOf(await site.read('prices')).at(-1), (await summaryOf(hub)).flows[0].missed], [6, 3])
+  }))
+
 test('a rate limit slows a link, and loses nothing', () =>
   linked({}, async (world, [hub], [site]) => {
     await link(world, hub, site, { in: ['queue:orders'], bytesPerSecond: 10_000 })
