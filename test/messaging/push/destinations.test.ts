@@ -62,7 +62,9 @@ test('Retry-After holds seconds or a date, and is limited', () => {
 test('the content type is that of the message, or else follows from the body', () => {
   const secret = `whsec_${btoa('k'.repeat(24))}`
   const typeOf = (value, headers = {}) =>
-    webhookHeadersOf({ value: Buffer.from(value), headers, feed: 'f', index: 0, attempt: 1 }, secret, 0)['content-type']
+    webhookHeadersOf({ value: Buffer.from(value), headers, feed: 'f', index: 0, attempt: 1 }, { secret }, 0)[
+      'content-type'
+    ]
   assert.equal(
     [typeOf('{}'), typeOf('é'), typeOf([0xff]), typeOf('{}', { 'content-type': 'text/csv; header=present' })],
     ['application/json', 'text/plain; charset=utf-8', 'application/octet-stream', 'text/csv; header=present'],
