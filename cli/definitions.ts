@@ -65,19 +65,21 @@ async function importedLogins(peer: Peer, before: ReadonlyMap<string, UserSummar
   })
 }
 
+const notJson = 'this is not valid JSON: check its commas, quotes and brackets'
+
 /** Rejects with `InvalidOption`. */
 export async function readDefinitions(file: string): Promise<DefinitionsFile> {
   const text = withoutJsonComments(await readTextFile(file))
   const yaml = await import('yaml')
   let parsed: YamlFile | undefined
   const parse = () => {
-    parsed ??= parseYaml(yaml, text, { merge: true, refusal: /\.jsonc?$/i.test(file) ? jsonRefusal : refusal })
+    parsed ??= parseYaml(yaml, text, { merge: true, syntaxError, refusal })
     return parsed
   }
   const refusal = (line: number | undefined, why: string, cause?: unknown) =>
     new GrapevineError('InvalidOption', `${file}${line ? `:${line}` : ''}: ${why}`, { option: 'definitions' }, cause)
   // The words of a YAML error mean nothing to the author of a JSON file.
-  const jsonRefusal = (line: number) => refusal(line, 'this is not valid JSON: check its commas, quotes and brackets')
+  const syntaxError = /\.jsonc?$/i.test(file) ? notJson : undefined
   const fromYaml = () => {
     const { document } = parse()
     try {

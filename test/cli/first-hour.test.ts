@@ -67,6 +67,8 @@ test('JSON definitions may have comments, and a mistake in them is called one of
   assert.equal((await readDefinitions(file)).definitions, { queues: [{ name: 'a//b' }] })
   writeFileSync(file, '// the shop\n{ "queues": [\n{ "name": "a" } { "name": "b" }] }')
   assert.match((await readDefinitions(file).catch((error) => error)).message, /json:3: this is not valid JSON/)
+  writeFileSync(file, '{ "queues":\u00a0[] }')
+  assert.match((await readDefinitions(file).catch((error) => error)).message, /json:1: replace the no-break/)
 })
 
 test('commands with the same job have the same options', () => {

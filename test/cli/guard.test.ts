@@ -56,6 +56,16 @@ test('every reader of YAML refuses unknown tags and aliases that multiply, and q
     ['mesh: *hidden', /Unresolved alias/],
     ['mesh: |hidden', /Block scalar/],
     ['a: 1\na: 2', /:2.*unique/],
+    ['queues:\n  - name:\u00a0hidden\n    maxReceives: 3', /:2.*no-break .* U\+00A0/],
+    ['up:\n\u00a0\u00a0mesh: hidden', /:2.*no-break/],
+    ['queues:\n  -\u00a0name: hidden', /:2.*no-break/],
+    ['a: |\n  text\nmesh: hidden\u200b\n', /:3.*invisible space U\+200B/],
+    ['a: b\n  \u202fc: hidden', /:2.*U\+202F/],
+    ['{\n\u00a0"mesh": "hidden" }', /:2.*no-break/],
+    ['```yaml\nmesh: hidden\n```\n', /:1.*code fence/],
+    ['mesh: hidden\n```\n', /:2.*code fence/],
+    ['mesh: \u201chidden\u201d', /typographic quote U\+201C/],
+    ['queues:\n  \u2013 name: hidden', /:2.*typographic dash/],
     ['up: &a { up: *a }', /its own anchor/],
     [nested((alias) => `{ a: ${alias}, b: ${alias} }`), /too much data/],
     [nested((alias) => `{ <<: [${alias}, ${alias}] }`), /too much data/],
@@ -67,6 +77,15 @@ test('every reader of YAML refuses unknown tags and aliases that multiply, and q
       assert.not.match(outcome, 'hidden')
     }
   }
+  writeFileSync(
+    path,
+    '\ufeff# a:\u00a0b\nqueues:\n  - "\u00a0a"\n  - 1\u00a0kg \u2013 it\u2019s\n  - |\n    ```\u00a0\n',
+  )
+  assert.equal((await readDefinitions(path)).definitions.queues, [
+    '\u00a0a',
+    '1\u00a0kg \u2013 it\u2019s',
+    '```\u00a0\n',
+  ])
   writeFileSync(path, 'x: &x { a: !!str 1 }\ny: &y { b: 2 }\nqueues: [{ <<: *x, c: *y }, { <<: [*x, *y], b: 3 }]')
   assert.equal((await readDefinitions(path)).definitions.queues, [
     { a: '1', c: { b: 2 } },

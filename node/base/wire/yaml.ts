@@ -10,6 +10,8 @@ type Library = Omit<typeof Yaml, 'default'>
 export interface YamlOptions {
   /** Whether `<<` merges maps. */
   merge?: boolean
+  /** Replaces the library's words for a syntax error. */
+  syntaxError?: string | undefined
   refusal(line: number, why: string): Error
 }
 
@@ -20,17 +22,19 @@ export interface YamlFile {
 }
 
 /** The caller passes the library, because loading it is slow. Throws the error of `refusal`. */
-export function parseYaml(yaml: Library, text: string, { merge, refusal }: YamlOptions): YamlFile {
+export function parseYaml(yaml: Library, given: string, { merge, syntaxError, refusal }: YamlOptions): YamlFile {
+  // The library does not accept a bare CR as a line break.
+  const text = given.replace(/\r\n?/g, '\n')
+  refusePasted(yaml, text, refusal)
   const lineCounter = new yaml.LineCounter()
   // The library takes quadratic time to compare keys and to resolve aliases, so `Expansion` does both.
   const options = { lineCounter, uniqueKeys: false, prettyErrors: false, logLevel: 'error' } as const
-  // The library does not accept a bare CR as a line break.
-  const document = yaml.parseDocument(text.replace(/\r\n?/g, '\n'), { ...options, ...(merge && { merge }) })
+  const document = yaml.parseDocument(text, { ...options, ...(merge && { merge }) })
   const isAboutTag = ({ code }: Yaml.YAMLError) => code === 'TAG_RESOLVE_FAILED' || code === 'BAD_COLLECTION_TYPE'
   const broken = document.errors[0] ?? document.warnings.find(isAboutTag)
   if (broken !== undefined) {
     const why = isAboutTag(broken) ? unknownTag : broken.message.replace(/(?<=\w): .*|\n.*/s, '')
-    throw refusal(lineCounter.linePos(broken.pos[0]).line, why)
+    throw refusal(lineCounter.linePos(broken.pos[0]).line, syntaxError ?? why)
   }
   const lineOf = (node: unknown) =>
     yaml.isNode(node) && node.range ? lineCounter.linePos(node.range[0]).line : undefined
@@ -39,6 +43,47 @@ export function parseYaml(yaml: Library, text: string, { merge, refusal }: YamlO
 }
 
 const unknownTag = 'the tag is unknown or does not fit its value: remove the tag, or put a text with ! in quotes'
+
+/** No-break, typographic and invisible spaces, which YAML reads as letters. */
+const oddSpace = '[\\u00a0\\u2000-\\u200b\\u202f\\u205f\\u2060\\u3000\\ufeff]'
+
+/** What a web page or a word processor leaves in an unquoted text. A match begins with the character to report. */
+const pastings: readonly (readonly [RegExp, string])[] = [
+  [/^```/, 'remove the code fence (```), which is Markdown'],
+  [
+    new RegExp(`(?<=^-?|:)${oddSpace}|${oddSpace}(?=$|\\n|#)|${oddSpace}(?<=\\n *-?.)`),
+    'replace the no-break or invisible space CODE with a plain space, or put the text in quotes',
+  ],
+  [/^[\u2018\u2019\u201c-\u201e]/, 'replace the typographic quote CODE with " or \', or put the text in quotes'],
+  [
+    /[\u2013\u2014\u2022](?<=(?:^|\n *).)\s/,
+    'replace the typographic dash or bullet CODE with -, or put the text in quotes',
+  ],
+]
+
+/** Such a text looks right, but gives a puzzling error, or silently becomes part of a name. */
+function refusePasted(yaml: Library, text: string, refusal: YamlOptions['refusal']): void {
+  if (!/[^ -~\s]|[^\S \t\n]|```/.test(text)) return
+  let line = 1
+  let isScalar = false
+  let isInBlock = false
+  for (const token of new yaml.Lexer().lex(text)) {
+    for (const [pattern, advice] of isScalar && !isInBlock ? pastings : []) {
+      const found = pattern.exec(token)
+      if (found === null) continue
+      const code = found[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
+      throw refusal(line + breaksIn(token.slice(0, found.index)), advice.replace('CODE', `U+${code}`))
+    }
+    // The lexer announces each unquoted text with a mark. After a header such as `|`, that text is a block.
+    isInBlock = isScalar ? false : isInBlock || yaml.CST.tokenType(token) === 'block-scalar-header'
+    isScalar = token === yaml.CST.SCALAR
+    line += breaksIn(token)
+  }
+}
+
+function breaksIn(text: string): number {
+  return text.split('\n').length - 1
+}
 
 interface Expanded {
   readonly node: unknown
