@@ -234,14 +234,9 @@ test('a doctor names what cannot be prepared on any machine', () => {
       at: 1_000_000,
     }).map(({ severity, cause }) => `${severity} ${cause}`)
   assert.equal(refusals('does not share our cluster secret, or is not a Grapevine peer'), ['wrong other-mesh-secret'])
-  assert.equal(refusals('does not share our cluster secret, was looking for another peer, or gave up waiting'), [
-    'risk handshake-broke-off',
-  ])
+  assert.equal(refusals('broke off the handshake: it probably has another secret'), ['risk handshake-broke-off'])
   assert.equal(refusals('does not share our cluster secret, or is not a Grapevine peer', 900_000), [])
-  assert.equal(
-    refusals('does not share our cluster secret, was looking for another peer, or gave up waiting', 900_000),
-    [],
-  )
+  assert.equal(refusals('broke off the handshake: it probably has another secret', 900_000), [])
   assert.equal(refusals('is another peer than the address names: take a new invite'), [])
   const listening = '/ip4/10.0.0.9/tcp/4001'
   const returned = { ...status, joins: [{ address: listening, state: 'failing', failure: 'ECONNREFUSED' }] }

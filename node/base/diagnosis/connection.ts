@@ -76,7 +76,7 @@ function secretFindings(status: PeerStatus, at: number): Finding[] {
   return [
     risk(
       'handshake-broke-off',
-      `A peer at ${last.address.replace(/\/tcp\/.*/, '')} began to connect, and broke off. Possible causes are a pause, an address that has passed to another peer, and another cluster secret.`,
+      `A peer at ${last.address.replace(/\/tcp\/.*/, '')} began to connect, and broke off. It probably has another cluster secret.`,
       'If this finding stays, run `grapevine doctor` on that peer, which knows the reason.',
     ),
   ]
@@ -84,9 +84,9 @@ function secretFindings(status: PeerStatus, at: number): Finding[] {
 
 const withoutId = (address: string) => address.replace(/\/p2p\/\w+$/, '')
 
-/** An incoming handshake also breaks off if the remote peer abandons its dial, or was dialling an earlier peer. */
+/** An incoming handshake also fails on bytes from a program that is no peer. */
 function isAmbiguous(reason: string): boolean {
-  return /another peer/.test(reason)
+  return /broke off/.test(reason)
 }
 
 function aloneFinding({ joins, settings }: PeerStatus): Finding {

@@ -28,14 +28,17 @@ export type TrafficOf = WeakMap<object, Pick<Traffic, 'received'>>
 
 export type OnRefused = (address: string, reason: string) => void
 
-/** Explanations of a failed handshake. The accepting side sees only that the handshake broke off, and not why. */
+/** Explanations of a failed handshake. The accepting side sees only a message that it cannot decrypt. */
 const reasons = {
   mesh: 'does not share our cluster secret, or is not a Grapevine peer',
-  brokenOff: 'broke off the handshake: it gave up waiting, was looking for another peer, or has another secret',
+  brokenOff: 'broke off the handshake: it probably has another secret',
   identity: 'is another peer than the address names: take a new invite',
   greeting: 'is not a Grapevine peer',
   version: `runs another release of Grapevine, which does not speak protocol version ${protocolVersion} as ${version} does: stop all peers, and start them with one release`,
 }
+
+/** A frame of the handshake that no key decrypts, with its length. */
+const protest = Uint8Array.of(0, 1, 0)
 
 /** Ends the name of each encrypter, so peers of different versions agree on none, and exchange nothing else. */
 const versionSuffix = `/v${protocolVersion}`
@@ -95,12 +98,13 @@ export function watchEncrypters(
   return factories.map((factory) => (components) => {
     const encrypter = factory(components)
     const [inbound, outbound] = [encrypter.secureInbound.bind(encrypter), encrypter.secureOutbound.bind(encrypter)]
-    const noting = (secure: Secure): Secure => {
+    const noting = (secure: Secure, onUnreadable?: typeof sendProtest): Secure => {
       return async (connection, options) => {
         encrypted.add(connection)
-        const secured: { isTwin?: boolean } = await secure(connection, options).catch((error) => {
+        const secured: { isTwin?: boolean } = await secure(connection, options).catch(async (error) => {
           if (error.name === 'UnexpectedPeerError') wrongPeers.add(connection)
           else if (/EOF|Reset|Stream|Abort|Timeout/.test(error.name) || isSystemError(error)) cutOff.add(connection)
+          else await onUnreadable?.(connection as MultiaddrConnection, options)
           throw error
         })
         if (secured.isTwin) twins.add(connection)
@@ -109,9 +113,22 @@ export function watchEncrypters(
     }
     encrypter.protocol += versionSuffix
     encrypter.secureInbound = noting(inbound as Secure)
-    encrypter.secureOutbound = noting(outbound as Secure)
+    encrypter.secureOutbound = noting(outbound as Secure, sendProtest)
     return encrypter
   })
+}
+
+/**
+ * Only the dialling side notices that the secrets differ. If it just closed the connection, the accepting side could not
+ * tell that from a dial that was abandoned, or was meant for the peer that had the address before.
+ */
+async function sendProtest(connection: MultiaddrConnection, options: object | undefined): Promise<void> {
+  try {
+    connection.send(protest)
+    await connection.close(options)
+  } catch {
+    // The other side has already closed the connection, and the caller throws the handshake's own error.
+  }
 }
 
 export function watchTransports(factories: readonly TransportFactory[], watch: ConnectionWatch): TransportFactory[] {
@@ -162,9 +179,8 @@ async function upgrade<T>(
     const address = connection.remoteAddr.toString()
     // The relay has checked the secret of both sides, so a relayed handshake fails only because the circuit broke.
     if (isRelayed(address)) throw new Error('the relayed connection broke off', { cause: error })
-    // A side that has waited too long closes the connection, which says nothing about its secret.
-    if (connection.direction === 'outbound' && watch.cutOff.has(connection))
-      throw new Error('it closed the connection during the handshake', { cause: error })
+    // A side that has waited too long, or wanted another peer, closes the connection. That says nothing about secrets.
+    if (watch.cutOff.has(connection)) throw new Error('it closed the connection during the handshake', { cause: error })
     const cause = causeOf(connection, own.greeting, watch)
     const reason = reasons[cause]
     if (connection.direction === 'outbound') watch.onHandshakeFailed?.({ address, cause, reason })

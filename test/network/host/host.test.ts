@@ -235,16 +235,14 @@ test('another cluster secret is refused on both sides, in words', async ({ use }
   assert.instance(error, Error)
   await until(() => atA.length === 1 && atB.length === 1)
   assert.is(atA[0]?.reason, 'does not share our cluster secret, or is not a Grapevine peer')
-  assert.is(
-    atB[0]?.reason,
-    'broke off the handshake: it gave up waiting, was looking for another peer, or has another secret',
-  )
+  assert.is(atB[0]?.reason, 'broke off the handshake: it probably has another secret')
   assert.equal([...a.connected(), ...b.connected()], [])
 })
 
 test('an address that names who was there before is refused for that, not for the secret', async ({ use }) => {
   const told: Told[] = []
-  const [a, b, before] = [use(await host('test mesh', told)), use(await host()), use(await host())]
+  const atB: Told[] = []
+  const [a, b, before] = [use(await host('test mesh', told)), use(await host('test mesh', atB)), use(await host())]
   const error = await a.dial((b.addresses()[0] as string).replace(b.id, before.id)).catch((reason) => reason)
   const reason = 'is another peer than the address names: take a new invite'
   assert.is(error.message, `it ${reason}`)
@@ -252,6 +250,9 @@ test('an address that names who was there before is refused for that, not for th
     told.map((each) => each.reason),
     [reason],
   )
+  await a.dial(b.addresses()[0] as string)
+  await until(() => b.connected().length === 1)
+  assert.equal(atB, [])
 })
 
 /** Unlike the time on the clock, this does not grow while other processes keep the machine busy. */
