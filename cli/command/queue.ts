@@ -3,7 +3,7 @@ import { addConsumerOptions, execVariables, whereOption } from '../consume/optio
 import { addSourceOptions, valuesDescription } from '../input/source.ts'
 import { argumentOf } from '../input/text.ts'
 import type { Noun } from '../noun/noun.ts'
-import { atLeastOne, count, header, period } from '../options/argument.ts'
+import { atLeastOne, count, delay, header, period } from '../options/argument.ts'
 import { create, deleteExisting, pause, resume, set } from '../queue/change.ts'
 import { defineCommit } from '../queue/commit.ts'
 import { consume } from '../queue/consume.ts'
@@ -66,7 +66,7 @@ export const queue: Noun = {
           command
             .argument('<queue>')
             .option('--max <n>', 'receive at most this many messages', atLeastOne, 1)
-            .option('--wait <duration>', 'how long to wait for the first message (default: do not wait)', period)
+            .option('--wait <duration>', 'how long to wait for the first message (default: do not wait)', delay)
             .addOption(where())
             .addOption(formatOption())
             .option('--ack', 'acknowledge each message as soon as it is printed'),
@@ -140,7 +140,7 @@ function where(): Option {
 
 function defineSend(command: Command): Command {
   addSourceOptions(command.argument('<queue>').argument('[values...]', valuesDescription))
-    .option('--delay <duration>', 'deliver the messages only after this delay', period)
+    .option('--delay <duration>', 'deliver the messages only after this delay', delay)
     .option('--priority <n>', 'the priority, from 0 (lowest) to 9 (highest) (default: 4)', count)
     .option(
       '--tenant <name>',
@@ -190,7 +190,7 @@ function defineAck(command: Command): Command {
     .argument('<queue>')
     .argument('<receipts...>', 'the receipts that `queue receive` printed')
     .addOption(nack.conflicts(['reject', 'release', 'extend']))
-    .option('--delay <duration>', 'with --nack: redeliver the messages only after this delay', period)
+    .option('--delay <duration>', 'with --nack: redeliver the messages only after this delay', delay)
     .addOption(reject.conflicts(['release', 'extend']))
     .addOption(release.conflicts('extend'))
     .option('--reason <text>', 'with --nack or --reject: why the messages have failed', argumentOf)

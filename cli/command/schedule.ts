@@ -4,7 +4,7 @@ import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { argumentOf } from '../input/text.ts'
 import { notFound } from '../noun/existing.ts'
 import type { Noun } from '../noun/noun.ts'
-import { count, header, period } from '../options/argument.ts'
+import { count, delay, header, period } from '../options/argument.ts'
 import { agoText, note, table, write, writeJson } from '../output.ts'
 
 interface AddOptions extends PlaceOptions {
@@ -51,7 +51,7 @@ function defineAdd(command: Command): Command {
     .option('--route <key>', 'the routing key for --exchange', argumentOf)
     .option('--subject <subject>', 'publish to this subject', argumentOf)
     .option('--header <name=value>', 'add this header to the message (repeatable)', header)
-    .option('--delay <duration>', 'wait this long before the first message, or after each time of --cron', period)
+    .option('--delay <duration>', 'wait this long before the first message, or after each time of --cron', delay)
     .option('--every <duration>', 'repeat the message with this period', period)
     .option('--repeat <n>', 'repeat the message this many times (default with --every: until it is cancelled)', count)
     .option('--cron <expression>', "send the message at these times, such as '0 9 * * MON-FRI'", argumentOf)

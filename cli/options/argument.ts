@@ -22,14 +22,24 @@ const unitBytes = {
 export function duration(text: string): number {
   const ms = msOf(text)
   if (ms > 0 && ms < 2 ** 31) return ms
-  throw new InvalidArgumentError('Give a duration such as 500ms, 30 or 30s, 10m, 2h or 7d (at most 24d).')
+  throw durationError(ms, '7d (at most 24d)')
 }
 
 /** Parses a duration of any length into ms. The result may be too long for a single Node timer. */
 export function period(text: string): number {
   const ms = msOf(text)
   if (ms > 0 && ms <= Number.MAX_SAFE_INTEGER) return ms
-  throw new InvalidArgumentError('Give a duration such as 500ms, 30 or 30s, 10m, 2h or 730d.')
+  throw durationError(ms, '730d')
+}
+
+/** Like `period`, for a time to wait, which can be zero. */
+export function delay(text: string): number {
+  return msOf(text) === 0 ? 0 : period(text)
+}
+
+function durationError(ms: number, longest: string): InvalidArgumentError {
+  const cause = ms === 0 ? 'This time cannot be zero. ' : ''
+  return new InvalidArgumentError(`${cause}Give a duration such as 500ms, 30 or 30s, 10m, 2h or ${longest}.`)
 }
 
 /** Formats a duration, for example as `7d`. */

@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander'
 import type { GroupSettings, Queue, QueueRules, QueueRulesChange } from '../../node/index.ts'
 import { argumentOf } from '../input/text.ts'
-import { count, period, size } from '../options/argument.ts'
+import { count, delay, period, size } from '../options/argument.ts'
 
 type Limit = 'keepResultsBytes' | 'maxInFlight' | 'maxInFlightPerTenant' | 'maxRate' | 'maxRatePerTenant'
 type SameName = Exclude<keyof QueueRules, `${string}Ms` | 'deadLetterExchange' | 'deadLetterRoute' | Limit>
@@ -71,7 +71,7 @@ export function addAllSettings(command: Command): Command {
     .option(
       '--message-delay <duration>',
       'the default delivery delay, for messages that are sent without --delay',
-      period,
+      delay,
     )
     .option('--no-message-delay', 'remove the default delivery delay')
     .option(
@@ -100,7 +100,7 @@ export function addAllSettings(command: Command): Command {
     .option(
       '--backoff <duration>',
       'wait up to this long before the second delivery of a message, and twice as long before each further delivery',
-      period,
+      delay,
     )
     .option('--no-backoff', 'deliver a returned message again at once (the default)')
     .option('--backoff-max <duration>', 'the longest wait of --backoff (default: 15m)', period)
@@ -147,7 +147,7 @@ export function settingsIn(options: SettingOptions): QueueRulesChange {
     autoDelete: options.autoDelete,
     singleActive: options.singleActive,
     ignorePriority: options.ignorePriority,
-    backoffMs: whole(options.backoff),
+    backoffMs: options.backoff === 0 ? null : whole(options.backoff),
     backoffMaxMs: whole(options.backoffMax),
     paused: options.paused,
     keepResultsMs: whole(options.keepResults),

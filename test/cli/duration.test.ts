@@ -1,6 +1,6 @@
 /** Times that no timer of the command waits for may be as long as one likes. */
 import * as assert from 'uvu/assert'
-import { age, duration, period, start } from '../../cli/options/argument.ts'
+import { age, delay, duration, period, start } from '../../cli/options/argument.ts'
 import { after } from '../../cli/process/timer.ts'
 import { linesOf, Neighbourhood, ok } from '../helper/process.ts'
 import { suite } from '../helper/suite.ts'
@@ -18,6 +18,12 @@ test('a period has no end, and a duration ends where one timer does', () => {
   const ago = start('365d') as Date
   assert.ok(Math.abs(Date.now() - 365 * dayMs - ago.getTime()) < 5_000)
   assert.equal(start('99999999d'), new Date(0))
+})
+
+test('a delay can be zero, and another time says that it cannot', () => {
+  assert.equal(['0', '0s', '0ms', '0.0', '2m'].map(delay), [0, 0, 0, 0, 120_000])
+  for (const wrong of ['', '-0', 'none']) assert.throws(() => delay(wrong), /Give a duration/)
+  for (const read of [period, duration]) assert.throws(() => read('0s'), /cannot be zero/)
 })
 
 test('what waits for longer than a timer can does not end at once', async () => {
@@ -45,6 +51,24 @@ test(
     const got = await ok(peer.run(['queue', 'receive', 'reminders', '--wait', '30d']))
     assert.equal(linesOf(got.stdout), ['now'])
     assert.is((await peer.client.queue('reminders').stats()).delayed, 1)
+  },
+  { deadlineMs: 120_000 },
+)
+
+test(
+  "a delay of zero is taken wherever a delay is given, and overrides the queue's own",
+  async (tools) => {
+    const peer = await new Neighbourhood(tools).up('only', ['--no-discovery'])
+    const queue = (...words) => ok(peer.run(['queue', ...words]))
+    const receive = async () => JSON.parse((await queue('receive', 'jobs', '--wait', '20s', '--json')).stdout)
+    await queue('create', 'jobs', '--message-delay', '1h', '--backoff', '1h')
+    await queue('send', 'jobs', 'now', '--delay', '0')
+    await queue('ack', 'jobs', (await receive()).receipt, '--nack', '--delay', '0s')
+    assert.is((await receive()).attempt, 2)
+    await queue('set', 'jobs', '--message-delay', '0', '--backoff', '0')
+    await ok(peer.run(['schedule', 'add', 'later', '--queue', 'jobs', '--delay', '0']))
+    assert.is((await receive()).value, 'later')
+    assert.match((await peer.run(['queue', 'receive', 'jobs', '--wait', '0'])).stderr, 'no message was available')
   },
   { deadlineMs: 120_000 },
 )

@@ -204,6 +204,16 @@ promise('the back-off doubles up to its limit', { maxReceives: 0 }, async ([a, b
   }
 })
 
+promise('a delay of zero replaces the back-off', {}, async ([a, b], world) => {
+  await a.configure({ backoffMs: 4_000 })
+  await a.send(0)
+  const message = await takeOne(b)
+  const start = world.now
+  await message.nack({ delayMs: 0 })
+  await takeOne(b)
+  assert.ok(world.now - start < 1_000)
+})
+
 promise('the topic of the queue shows its messages', {}, async ([a, b], world) => {
   const [, , reader] = world.peers
   const sent = await a.send(0)

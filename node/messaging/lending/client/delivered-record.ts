@@ -75,11 +75,14 @@ export class Settlement<D extends DeliveryId> implements Settling {
   async nack(options: NackOptions = {}): Promise<void> {
     const { delayMs, backoffMs, pauseMs, reason } = checkNackOptions(options)
     if (pauseMs && this.#settler.pause !== undefined) await this.#settler.pause(this.#delivery, pauseMs)
-    else await this.#settler.nack(this.#delivery, pauseMs || delayMs || this.#backoffMsOf(backoffMs), reason)
+    else await this.#settler.nack(this.#delivery, pauseMs || this.#delayMsOf(delayMs, backoffMs), reason)
   }
 
-  #backoffMsOf(firstMs: number | undefined): number {
-    if (!firstMs || this.#settler.hasBackoff?.()) return 0
+  #delayMsOf(givenMs: number | undefined, firstMs: number | undefined): number {
+    const hasBackoff = this.#settler.hasBackoff?.() === true
+    // The leader reads 0 as a request for the queue's back-off, so a given delay of zero becomes 1 ms.
+    if (givenMs !== undefined) return givenMs === 0 && hasBackoff ? 1 : givenMs
+    if (!firstMs || hasBackoff) return 0
     return Math.min(firstMs * 2 ** (this.#delivery.attempt - 1), Math.max(firstMs, limits.workerBackoffMsMax))
   }
 
