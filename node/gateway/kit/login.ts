@@ -158,7 +158,7 @@ export class Logins {
     return false
   }
 
-  /** A login to an HTTP API names no namespace, so it fails only for a token that permits nothing. Reports a failure. */
+  /** An HTTP login names no namespace, so only a token that permits nothing fails, and is reported. */
   mayUseApi(user: User, address: string): boolean {
     if (!(user instanceof TokenUser) || user.hasScopes) return true
     if (this.#parts.broker.tenancy.administeredBy(user.name).length > 0) return true

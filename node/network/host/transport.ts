@@ -119,8 +119,8 @@ export function watchEncrypters(
 }
 
 /**
- * Only the dialling side notices that the secrets differ. If it just closed the connection, the accepting side could not
- * tell that from a dial that was abandoned, or was meant for the peer that had the address before.
+ * Only the dialling side notices that the secrets differ. If it just closed the connection, the accepting side could
+ * not tell that from a dial that was abandoned, or was meant for the peer that had the address before.
  */
 async function sendProtest(connection: MultiaddrConnection, options: object | undefined): Promise<void> {
   try {
