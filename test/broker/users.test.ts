@@ -67,6 +67,11 @@ test(
       events.flatMap((event) => (event.type === 'login-refused' ? [[event.user, event.address, event.reason]] : [])),
       [
         ['ann', '127.0.0.1', 'the password is wrong'],
+        [
+          'ann',
+          '127.0.0.1',
+          'the user has no permission in the namespace other. Give one with `grapevine user set-permissions`',
+        ],
         ['ann', '127.0.0.1', 'there is no such user'],
       ],
     )
