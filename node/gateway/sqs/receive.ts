@@ -1,4 +1,5 @@
 /** Implements the SQS action `ReceiveMessage`. */
+import { expecting } from '../../base/tasks.ts'
 import { attemptKey, repeated } from './attempt.ts'
 import { type Call, queueOf } from './call.ts'
 import { roomIn } from './in-flight.ts'
@@ -55,14 +56,18 @@ export async function receiveMessage(call: Call): Promise<object> {
   }
   if (records.length > 0) signal.addEventListener('abort', returnAll)
   const receivedAt = queues.clock.now()
-  const messages = records.map((record) => messageOf(record, asked, { queue: queue.name, place, receivedAt }))
-  if (visibilityMs === 0) await Promise.all(records.map((record) => record.release()))
-  else if (visibleAfter !== undefined) await Promise.all(records.map((record) => record.extend(visibilityMs)))
+  // The queue's own visibility timeout may have ended by now. A message that must stay hidden is then left out.
+  const onLost = expecting('LeaseLost')
+  const hide = (record: (typeof records)[number]) => record.extend(visibilityMs).then(() => record, onLost)
+  const mustHide = visibilityMs > 0 && visibleAfter !== undefined
+  const shown = mustHide ? (await Promise.all(records.map(hide))).filter((record) => record !== undefined) : records
+  const messages = shown.map((record) => messageOf(record, asked, { queue: queue.name, place, receivedAt }))
+  if (visibilityMs === 0) await Promise.all(records.map((record) => record.release().catch(onLost)))
   // As in AWS, an empty result omits the `Messages` list.
   if (messages.length === 0) return {}
   if (attempt !== undefined) {
-    const bytes = records.reduce((sum, { value }) => sum + value.length, 0)
-    const receipts = records.map(({ receipt }) => receipt)
+    const bytes = shown.reduce((sum, { value }) => sum + value.length, 0)
+    const receipts = shown.map(({ receipt }) => receipt)
     queues.attempts.set(attemptKey(queue, attempt), { messages, receipts, until: receivedAt + visibilityMs }, bytes)
   }
   return { Messages: messages }

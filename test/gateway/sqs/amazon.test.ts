@@ -1,7 +1,9 @@
 /** Details in which programs notice Amazon's answers. */
 import * as sqs from '@aws-sdk/client-sqs'
 import * as assert from 'uvu/assert'
+import { DeliveredRecord } from '../../../node/messaging/lending/client/delivered-record.ts'
 import { suite } from '../../helper/suite.ts'
+import { until } from '../../helper/until.ts'
 import { arnOf, endpointOf, queueIn, receiveFrom, refusalOf } from './endpoint.ts'
 
 const test = suite('sqs')
@@ -87,6 +89,30 @@ test('a queue that is its own dead-letter queue keeps its messages', async ({ us
   await endpoint.client.send(new sqs.SetQueueAttributesCommand({ QueueUrl, Attributes }))
   await endpoint.client.send(new sqs.SendMessageCommand({ QueueUrl, MessageBody: 'x' }))
   for (let i = 0; i < 3; i++) assert.is((await receiveFrom(endpoint, QueueUrl, { WaitTimeSeconds: 20 })).length, 1)
+})
+
+test('a receive that outlasts a visibility timeout of zero does not fail', async ({ use }) => {
+  const endpoint = await endpointOf(use)
+  await queueIn(endpoint, 'lost')
+  const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: arnOf('lost'), maxReceiveCount: 1 })
+  const QueueUrl = await queueIn(endpoint, 'jobs', { RedrivePolicy, VisibilityTimeout: '0' })
+  let letters = 0
+  for (const [method, VisibilityTimeout, count] of [
+    ['release', undefined, 1],
+    ['extend', 30, 0],
+  ]) {
+    const real = DeliveredRecord.prototype[method]
+    const restore = () => Object.assign(DeliveredRecord.prototype, { [method]: real })
+    use(restore)
+    DeliveredRecord.prototype[method] = async function (...given) {
+      restore()
+      await until(async () => (await endpoint.peer.queue('lost').stats()).records > letters)
+      letters++
+      return real.apply(this, given)
+    }
+    await endpoint.client.send(new sqs.SendMessageCommand({ QueueUrl, MessageBody: 'x' }))
+    assert.is((await receiveFrom(endpoint, QueueUrl, { VisibilityTimeout, WaitTimeSeconds: 20 })).length, count)
+  }
 })
 
 test.run()
