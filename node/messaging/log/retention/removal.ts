@@ -171,8 +171,17 @@ function startBy(
   // time it trims the log.
   if (committedEnd - start > maxRecords * 1.125) start = committedEnd - maxRecords
   const expired = endOfOlder(log, maxAgeMs, now)
-  const excess = maxBytes === undefined ? 0 : log.removable({ maxBytes }, now)
+  const excess = maxBytes === undefined ? 0 : Math.min(log.removable({ maxBytes }, now), newestOf(stored, log))
   return endOfArrived(stored, log, start, Math.max(expired, excess))
+}
+
+/**
+ * Returns the store offset of the newest batch with records. A limit on size keeps that batch, however large it is. Its
+ * segment need not be the last, because the leader also writes batches without records.
+ */
+function newestOf({ chain }: StoredChain, log: Pick<PartitionLog, 'offsetOf'>): number {
+  const place = chain.committedEnd > 0 ? chain.find(chain.committedEnd - 1) : undefined
+  return (place && log.offsetOf(place.feed, place.position.seq)) ?? Number.POSITIVE_INFINITY
 }
 
 /** Returns the store offset that follows the batches that are older than `ageMs`. */
