@@ -26,6 +26,7 @@ export const tiers: Record<string, Record<string, number>> = JSON.parse(readFile
 
 /** Their processes fill two cores. Beside other files, they build up a growing backlog, or their logins time out. */
 const saturating = [
+  'test/gateway/pulsar-admin/limits.test.ts',
   'test/gateway/pulsar-admin/pairs.test.ts',
   'test/process/activemq-hosts.test.ts',
   'test/process/pulsar-hosts.test.ts',
