@@ -118,7 +118,7 @@ export class QueueLeader {
   #usedAt: number
   /** The number of requests whose acknowledgements wait for another write. */
   #lingering = 0
-  /** Identifies the retention period from which the expiries in the index were derived. */
+  /** The retention period, or the stream's age limit, from which the expiries in the index were derived. */
   #expiryBasis: number | undefined
 
   /** A new leader's registers include all changes that it will commit, so the state can be opened at once. */
