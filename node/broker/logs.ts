@@ -7,6 +7,7 @@ import type { StoredSettings } from '../cluster/registry/topics.ts'
 import { type PartitionKey, partitionKeyOf } from '../messaging/coordinator/member.ts'
 import type { BlockQuery } from '../messaging/log/access/block-reads.ts'
 import type { BlockOrigin, Blocks } from '../messaging/log/access/blocks.ts'
+import type { Import, Imported } from '../messaging/log/access/imports.ts'
 import type { LogEntry } from '../messaging/log/catalog/entries.ts'
 import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { PartitionSizes } from '../messaging/log/retention/unacknowledged.ts'
@@ -286,6 +287,17 @@ export class BrokerPartition {
   append(block: Uint8Array, timeoutMs: number, origin?: BlockOrigin): Promise<number> {
     this.#require('write')
     return this.#logs.blocks.append(this.#topic, block, timeoutMs, origin)
+  }
+
+  /** An import chooses offsets and bypasses the topic's configs, so writing alone does not allow it. */
+  import(request: Import): Promise<Imported> {
+    this.#require('configure')
+    this.#require('write')
+    return this.#logs.imports.store(this.#topic, request, limits.coordinatorCallMs)
+  }
+
+  imported(): Promise<Imported> {
+    return this.#logs.imports.describe(this.#topic, limits.coordinatorCallMs)
   }
 
   /** Whether fewer than `count` replicas are known to be running. */

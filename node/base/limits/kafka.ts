@@ -54,4 +54,8 @@ export const kafkaLimits = {
   kafkaDescribedMax: 2_000,
   /** The partitions whose ends a connection remembers. Above the limit, the connection asks their leaders again. */
   kafkaEndsMax: 20_000,
+  /** The highest offset that `grapevine migrate` can import. It stops at a partition with higher offsets. */
+  kafkaImportOffsetMax: 2 ** 44,
+  /** The batches that a peer takes from one request of `grapevine migrate`. The command sends the others again. */
+  kafkaImportBytesMax: 4 * MiB,
 } as const

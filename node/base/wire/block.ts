@@ -183,9 +183,13 @@ export function hasWholeBlock(bytes: Buffer): boolean {
 /**
  * Validates a block from a client: its length, its checksum and every record. Returns the earliest and the latest
  * time of its records, whether all records have a key, and their decompressed size. A time of -1 means none. Throws
- * `BlockCorrupt`, `BlockTooLarge` or `WireError`.
+ * `BlockCorrupt`, `BlockTooLarge` or `WireError`. A block that was fetched from another log has its first offset, and
+ * may have gaps.
  */
-export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; hasKeys: boolean; rawBytes: number } {
+export function checkBlock(
+  block: Buffer,
+  { isFetched = false } = {},
+): { timeMin: number; timeMax: number; hasKeys: boolean; rawBytes: number } {
   if (block.length > at.version && block[at.version] !== formatVersion)
     throw new WireError(`only batches of version ${formatVersion} are accepted`)
   if (block.length < blockHeaderBytes || !hasWholeBlock(block)) throw new BlockCorrupt('a batch is incomplete')
@@ -194,16 +198,19 @@ export function checkBlock(block: Buffer): { timeMin: number; timeMax: number; h
   if (checksumOf(block) !== block.readUInt32BE(at.checksum)) throw new BlockCorrupt('a batch has a wrong checksum')
   const { span, marker, producer, epoch, sequence, isTransactional, entry } = blockHeaderOf(block)
   if (entry !== undefined) throw new WireError('a batch has an unknown attribute')
-  if (readInt64(block, at.first) !== 0) throw new WireError('the first offset of a batch must be 0')
+  if (!isFetched && readInt64(block, at.first) !== 0) throw new WireError('the first offset of a batch must be 0')
   if (marker !== undefined) throw new WireError('clients cannot write control records')
-  if (span !== block.readInt32BE(at.count)) throw new WireError('a batch has another count than its offsets')
+  const count = block.readInt32BE(at.count)
+  if (isFetched ? count < 1 : count !== span) throw new WireError('a batch has another count than its offsets')
   if (producer >= 0 ? sequence < 0 || epoch < 0 || !Number.isSafeInteger(producer) : isTransactional)
     throw new WireError('a batch has an invalid producer id, epoch or sequence number')
   const cursor = cursorOf(block)
   let [timeMin, timeMax, hasKeys] = [Number.POSITIVE_INFINITY, -1, true]
-  for (let delta = 0; delta < span; delta++) {
+  for (let left = count, deltaMin = 0; left > 0; left--) {
     cursor.next()
-    if (cursor.offsetDelta !== delta) throw new WireError('the records of a batch are not numbered consecutively')
+    if (cursor.offsetDelta < deltaMin || cursor.offsetDelta > span - left)
+      throw new WireError('the records of a batch are not numbered consecutively')
+    deltaMin = cursor.offsetDelta + 1
     // Readers, dead letters and compaction handle each record without compression.
     if (cursor.bytes > limits.logBatchBytesMax) throw new BlockTooLarge('a record', limits.logBatchBytesMax)
     if (cursor.time !== -1) timeMin = Math.min(timeMin, cursor.time)
@@ -261,6 +268,24 @@ export function setBlockTransaction(block: Buffer, transaction: number): void {
   writeInt64(block, at.first, transaction)
 }
 
+/** Makes a fetched block that of no producer and no transaction, in the form in which a log stores it. */
+export function disownBlock(block: Buffer): void {
+  const attributes = block.readUInt16BE(at.attributes) & (flags.compression | flags.isAppendTime)
+  block.writeUInt16BE(attributes, at.attributes)
+  setBlockTransaction(block, 0)
+  writeInt64(block, at.producer, -1)
+  block.writeInt16BE(-1, at.epoch)
+  block.writeInt32BE(-1, at.sequence)
+  block.writeUInt32BE(checksumOf(block), at.checksum)
+}
+
+/** Describes a block in the form that consumers receive. `count` is the number of its records. */
+export function extentOfBlock(block: Buffer): { first: number; next: number; count: number } {
+  if (block[at.version] !== formatVersion) throw new WireError(`only batches of version ${formatVersion} are accepted`)
+  const first = readInt64(block, at.first)
+  return { first, next: first + blockHeaderOf(block).span, count: block.readInt32BE(at.count) }
+}
+
 /** Returns a stored block in the form that consumers receive, as two parts, so that the records are not copied. */
 export function blockAt(block: Uint8Array, first: number): [Uint8Array, Uint8Array] {
   const start = Buffer.from(block.subarray(0, at.version))
@@ -312,6 +337,21 @@ export function encodeMarker(
   const block = encodeBlock([record], { first: 0, next: 1, producer, epoch, marker, isTransactional: true })
   setBlockTransaction(block, transaction)
   return block
+}
+
+/**
+ * Builds a gap: a marker of no producer, which occupies `span` offsets. Its time is 0, because a block without a time
+ * would stop the retention by the records' times.
+ */
+export function encodeGap(span: number): Buffer {
+  const block = encodeMarker({ producer: -1, epoch: -1, transaction: 0, marker: 'commit' }, 0)
+  block.writeInt32BE(span - 1, at.lastDelta)
+  block.writeUInt32BE(checksumOf(block), at.checksum)
+  return block
+}
+
+export function isGap({ marker, producer }: BlockHeader): boolean {
+  return marker !== undefined && producer < 0
 }
 
 function cursorOf(block: Buffer): RecordCursor {

@@ -5,7 +5,7 @@
  * an array of structures, `{}` is one structure, and `?` allows null. `from` and `to` are the versions that have the
  * field, and `null` is the first version that allows null. A decoded message has the default in each absent field.
  */
-import { apis } from './apis.ts'
+import { apis } from './own-apis.ts'
 import { MalformedRequest, type Reader, Writer } from './wire.ts'
 
 type Struct = { readonly [name: string]: string | readonly [string, Struct] }
@@ -130,6 +130,13 @@ export function requestFrame<A extends ApiName>(
   if (version >= apis[api].flexible) out.varint(0)
   coderOf(api, 'request', version).write(out, request as never)
   return out.frame()
+}
+
+/** Encodes a request without its header, for a client library that writes the header itself. */
+export function requestBody<A extends ApiName>(api: A, version: number, request: SentRequest<A>): Uint8Array[] {
+  const out = new Writer()
+  coderOf(api, 'request', version).write(out, request as never)
+  return out.frame().slice(1)
 }
 
 /** Reads a response, after its correlation id. Throws `MalformedRequest`. */

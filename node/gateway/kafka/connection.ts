@@ -5,11 +5,11 @@
  */
 import { limits } from '../../base/limits.ts'
 import type { ClientConnection, Conversation, ConversationStatus } from '../kit/connection.ts'
-import { apis } from './apis.ts'
 import { type ApiName, type Request, type Response, readRequest, responseFrame } from './codec.ts'
 import { codes } from './errors.ts'
 import { Gate, type GateParts } from './gate.ts'
 import { apiNames, handlers, type SessionApi, versions } from './handlers.ts'
+import { apis } from './own-apis.ts'
 import type { Call } from './session.ts'
 import { FrameReader, MalformedRequest, Reader, Writer } from './wire.ts'
 
@@ -23,6 +23,8 @@ interface Pending {
 const changes = new Set(
   [...apiNames.values()].filter((api) => /^(alter|create|delete|incremental|offsetDelete)/.test(api)),
 )
+
+const producing: readonly number[] = [apis.produce.key, apis.importRecords.key]
 
 export class Connection implements Conversation {
   readonly sendsBatches = true
@@ -104,7 +106,7 @@ export class Connection implements Conversation {
   #onFrame(frame: Buffer): void {
     this.#client.budget.release(frame.length)
     // Only a producer must wait while the disk is full.
-    if (frame.length > 1 && frame.readUInt16BE() === apis.produce.key) this.#client.hold(costOf(frame))
+    if (frame.length > 1 && producing.includes(frame.readUInt16BE())) this.#client.hold(costOf(frame))
     else this.#client.budget.hold(costOf(frame))
     this.#pending.push({ frame, arrivedAt: this.#activeAt })
     this.#beginNext()

@@ -1,16 +1,18 @@
 /** The table of requests that a client may send after its login, and the versions that the peer advertises. */
 import { absentHandlers } from './absent.ts'
 import { aclHandlers } from './acls.ts'
-import { apis } from './apis.ts'
+import { apis as kafkaApis } from './apis.ts'
 import type { ApiName, Response } from './codec.ts'
 import { configAdminHandlers } from './config-admin.ts'
 import { featureHandlers, features } from './features.ts'
 import { fetchHandlers } from './fetch.ts'
 import { groupAdminHandlers } from './group-admin.ts'
 import { groupHandlers } from './groups.ts'
+import { importHandlers } from './imports.ts'
 import { markerHandlers } from './markers.ts'
 import { metadataHandlers } from './metadata.ts'
 import { offsetHandlers } from './offsets.ts'
+import { apis } from './own-apis.ts'
 import { produceHandlers } from './produce.ts'
 import { reassignmentHandlers } from './reassignments.ts'
 import { replicaAdminHandlers } from './replica-admin.ts'
@@ -44,6 +46,7 @@ export const handlers: Handlers<SessionApi> = {
   ...shareAdminHandlers,
   ...featureHandlers,
   ...absentHandlers,
+  ...importHandlers,
 }
 
 export const apiNames: ReadonlyMap<number, ApiName> = new Map(
@@ -53,7 +56,7 @@ export const apiNames: ReadonlyMap<number, ApiName> = new Map(
 export const versions: Response<'apiVersions'> = {
   // Like Kafka, advertise `Produce` from version 0. Otherwise librdkafka turns compression off. No client that can read
   // from a peer sends those versions.
-  apiKeys: Object.values(apis).map(({ key, min, max }) => ({
+  apiKeys: Object.values(kafkaApis).map(({ key, min, max }) => ({
     apiKey: key,
     minVersion: key === apis.produce.key ? 0 : min,
     maxVersion: max,

@@ -23,6 +23,7 @@ import type { Topics } from '../topic/topics.ts'
 import { Appender, noMajority } from './access/appender.ts'
 import { Blocks } from './access/blocks.ts'
 import { Copies } from './access/copies.ts'
+import { Imports } from './access/imports.ts'
 import { Reads } from './access/reads.ts'
 import { type CheckedLogOptions, changedKeeping, type LogChange } from './access/settings.ts'
 import { Creation } from './catalog/creation.ts'
@@ -85,6 +86,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
   readonly positions: Positions
   readonly calls: LeaderCalls
   readonly blocks: Blocks
+  readonly imports: Imports
   readonly backlogs: Backlogs
   readonly copies: Copies
   readonly placements: Placements
@@ -131,6 +133,7 @@ export abstract class ReplicatedLogs implements ReplicatedLog<Partition> {
     this.leaders = new Leaders(this, options.presence)
     this.calls = new LeaderCalls(this, options)
     this.blocks = new Blocks(this)
+    this.imports = new Imports(this)
     this.backlogs = new Backlogs(this, new NamespaceDefaults(options.registry, options.view))
     this.run = Math.floor(clock.now())
     this.copies = new Copies(this, options)

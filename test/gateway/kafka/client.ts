@@ -7,7 +7,6 @@ import { compressFrameSync } from 'lz4-napi'
 import { compressSync } from 'snappy'
 import { type BlockOptions, blockHeaderBytes, encodeBlock } from '../../../node/base/wire/block.ts'
 import { type BlockCompression, blockCompressions } from '../../../node/base/wire/block-compression.ts'
-import { apis } from '../../../node/gateway/kafka/apis.ts'
 import {
   type ApiName,
   type ReceivedResponse,
@@ -15,6 +14,7 @@ import {
   requestFrame,
   type SentRequest,
 } from '../../../node/gateway/kafka/codec.ts'
+import { apis } from '../../../node/gateway/kafka/own-apis.ts'
 import { FrameReader, Reader } from '../../../node/gateway/kafka/wire.ts'
 
 export class KafkaClient {

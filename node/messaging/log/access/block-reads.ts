@@ -8,6 +8,7 @@ import {
   encodeBlock,
   encodeMarker,
   entryIn,
+  isGap,
   recordsOfBlock,
   setBlockTime,
 } from '../../../base/wire/block.ts'
@@ -107,8 +108,10 @@ async function* blocksFrom(
     }
     let first = stored.offset
     for (const block of blocks) {
-      const after = first + blockHeaderOf(block).span
-      if (after > next && first < end) yield { parts: forKafka(block, first), next: after }
+      const header = blockHeaderOf(block)
+      const after = first + header.span
+      if (after > next && first < end)
+        yield { parts: isGap(header) ? fillerAt(after - 1) : forKafka(block, first), next: after }
       first = after
     }
     partition.release(stored.batch)

@@ -3,7 +3,7 @@
  * its quota or disk space is short. Records that the log already has, and the markers that end transactions, always
  * pass.
  */
-import { blockHeaderOf } from '../../../base/wire/block.ts'
+import { type BlockHeader, blockHeaderOf, isGap } from '../../../base/wire/block.ts'
 import type { Append } from '../contract.ts'
 import type { StoredChain } from '../state/stored-chain.ts'
 import type { Closure } from '../transport/message.ts'
@@ -40,7 +40,7 @@ export class Admission {
       (blockage === 'disk' && isForced === true) ||
       number < floor ||
       stored.contents.find(publisher, number) !== undefined ||
-      (hasBlocks === true && blockHeaderOf(record.value).marker !== undefined)
+      (hasBlocks === true && endsTransaction(blockHeaderOf(record.value)))
     const admitted = { ...append, items: items.filter(passes) }
     const others = items.filter((item) => !passes(item))
     const closure = isTerminated ? 'terminated' : blockage === 'refuse' ? 'backlog' : blockage === 'disk' && blockage
@@ -49,4 +49,9 @@ export class Admission {
     if (others.length > 0) this.#held.add(publisher)
     return { admitted, refused: [] }
   }
+}
+
+/** A gap must not pass alone, because it would take the offsets of the refused blocks before it. */
+function endsTransaction(header: BlockHeader): boolean {
+  return header.marker !== undefined && !isGap(header)
 }

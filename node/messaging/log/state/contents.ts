@@ -23,6 +23,8 @@ export interface DescribedBlock {
   readonly header: BlockHeader
   /** The key of each record. Empty if the log has no key index. */
   readonly keys: readonly (string | undefined)[]
+  /** Set if the block has gaps: for each key, the distance of its record from the block's first offset. */
+  readonly deltas?: readonly number[]
 }
 
 export interface ContentBatch {
@@ -129,11 +131,12 @@ export class Contents {
   }
 
   /** Adds the next block. The keys of a transaction are left out until `addCommittedKey` adds them. */
-  addBlock(publisher: string, number: number, { header, keys }: DescribedBlock): void {
+  addBlock(publisher: string, number: number, { header, keys, deltas }: DescribedBlock): void {
     const offset = this.#end
     this.add(publisher, number, undefined)
     if (!header.isTransactional)
-      for (const [at, key] of keys.entries()) if (key !== undefined) this.#index(publisher, number, key, offset + at)
+      for (const [at, key] of keys.entries())
+        if (key !== undefined) this.#index(publisher, number, key, offset + (deltas?.[at] ?? at))
     this.#end = offset + header.span
   }
 

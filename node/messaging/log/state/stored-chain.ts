@@ -474,7 +474,9 @@ export function* placed(blocks: ContentBatch['blocks'], first: number): Generato
 export function describeBlock(block: Uint8Array, withKeys: boolean): DescribedBlock {
   const header = blockHeaderOf(block)
   const records = withKeys && header.marker === undefined ? recordsOfBlock(block, 0) : []
-  return { header, keys: records.map(({ key }) => keyTextOf(key)) }
+  const keys = records.map(({ key }) => keyTextOf(key))
+  const hasGaps = records.length > 0 && records.length < header.span
+  return hasGaps ? { header, keys, deltas: records.map(({ offset }) => offset) } : { header, keys }
 }
 
 export function describe(batch: Batch, withKeys: boolean): Described | undefined {
