@@ -150,6 +150,7 @@ export class ClientConnection implements OpenConnection {
         this.outbox.onSent()
       },
       onPartial: (bytes) => this.#onPartial(bytes),
+      onPong: () => clock.tasks.run('note a pong', this.#onPong()),
       onEnding: () => this.linger(),
       onClosed: () => this.#input.onClosed(),
     })
@@ -165,9 +166,21 @@ export class ClientConnection implements OpenConnection {
   }
 
   /** Sends a heartbeat, and waits a moment for any input. This is for protocols whose clients answer heartbeats. */
-  ping(): Promise<void> {
+  async ping(): Promise<void> {
+    const isAnswered = await this.#pingOnce()
+    // The first input after a stall may have been sent before the stall, so only a second answer is a sign of life.
+    if (isAnswered && !this.#attendance.isPrompt) await this.#pingOnce()
+  }
+
+  async #pingOnce(): Promise<boolean> {
     this.#heartbeat?.send()
-    return waitAtMost(this.clock, limits.clientPromptMs, this.#nextInput.next())
+    const answer = this.#nextInput.next().then(() => true)
+    return (await waitAtMost(this.clock, limits.clientPromptMs, answer)) ?? false
+  }
+
+  async #onPong(): Promise<void> {
+    await this.#attendance.onChunk(0)
+    this.#nextInput.wake()
   }
 
   /** Whether the client left before this peer got to its input. Only the input that expects no answer still counts. */

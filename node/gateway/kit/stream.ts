@@ -10,6 +10,8 @@ export interface StreamEvents {
   onSent(): void
   /** Called for any input of a WebSocket, with the bytes of the incomplete message that the stream holds. */
   onPartial?(bytes: number): void
+  /** Called when a WebSocket client answers a ping. */
+  onPong?(): void
   /** Called if the stream has ended by itself and waits for the client to close, which a client may never do. */
   onEnding?(): void
   onClosed(): void

@@ -91,6 +91,7 @@ export class WebSocketStream implements ByteStream {
         this.#partialBytes = Math.max(0, this.#partialBytes - controlBytes - data.length)
       }
       socket.on('ping', onControl).on('pong', onControl)
+      socket.on('pong', () => this.events?.onPong?.())
       // After an invalid frame, the library closes the WebSocket with the right code.
       socket.on('error', () => undefined)
       socket.on('message', (message: Buffer) => {

@@ -1,6 +1,7 @@
 /** Pulsar's WebSocket API through three peers. The statuses and the fields are those of Pulsar 4.0.7. */
 import { deflateSync } from 'node:zlib'
 import * as assert from 'uvu/assert'
+import { Turns } from '../../../node/messaging/log/access/turns.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
 import { PulsarClient } from '../pulsar/client.ts'
@@ -14,6 +15,27 @@ function backlogIs(admin, topic: string, count: number, kind = 'stats') {
   const has = async () => (await admin(`GET ${topics}/${topic}/${kind}`)).subscriptions.s.msgBacklog === count
   return until(has, 10_000, `a backlog of ${count}`)
 }
+
+test('a producer whose peer stalls while it gets its turn is asked again, and not refused', async ({ use }) => {
+  const { admins } = await clusterOf(use)
+  await (await socketOf(use, admins[0], 'producer/t')).publish(['first'])
+  const { run } = Turns.prototype
+  use(() => {
+    Turns.prototype.run = run
+  })
+  Turns.prototype.run = function (topic, { issue, send }) {
+    Turns.prototype.run = run
+    const stalling = async () => {
+      const issued = await issue()
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_200)
+      return issued
+    }
+    return run.call(this, topic, { issue: stalling, send })
+  }
+  const [receipt] = await (await socketOf(use, admins[0], 'producer/t')).publish(['second'])
+  assert.is(Turns.prototype.run, run, 'the peer has stalled')
+  assert.is(receipt.result, 'ok')
+})
 
 test('a producer, a consumer and readers use one topic through different peers', async ({ use }) => {
   const { admins, peers } = await clusterOf(use)
