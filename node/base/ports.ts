@@ -39,6 +39,8 @@ export interface Timers {
   breathe(): Promise<void> | undefined
   /** Whether the event loop has had little idle time lately, so that saving work matters more than a short delay. */
   isSaturated?(): boolean
+  /** Whether the process has almost no idle time, so that its work waits anyway. */
+  isOverloaded?(): boolean
   /** Whether the event loop is saturated, and has handled input since the last call. */
   isReceiving?(): boolean
 }

@@ -168,6 +168,7 @@ export function withTasks(timers: Timers, onFailure: OnTaskFailure): Clock {
     every: (ms, act) => timers.every(ms, reported(act)),
     breathe: () => timers.breathe(),
     isSaturated: () => timers.isSaturated?.() === true,
+    isOverloaded: () => timers.isOverloaded?.() === true,
     isReceiving: () => timers.isReceiving?.() === true,
     tasks,
   }

@@ -63,6 +63,9 @@ export const topicLimits = {
   turnGatherMs: 2,
   /** A saturated peer delivers a steady stream at this interval. No message waits for more than twice as long. */
   bundleMs: 30,
+  /** Above this share, a peer is overloaded, and lengthens the interval of a slow stream up to `bundleMsMax`. */
+  overloadedShare: 0.8,
+  bundleMsMax: 120,
   /**
    * Smooths the measured delay of friends. After this many confirmations, the moving average reflects two thirds of a
    * change (guess).

@@ -37,6 +37,7 @@ const systemTimers: Timers = {
     return now < (sliceEndsAt as number) ? undefined : nextSlice(now)
   },
   isSaturated,
+  isOverloaded: () => recentLoad() >= limits.overloadedShare,
   isReceiving() {
     if (!isSaturated()) return false
     const before = handledEvents

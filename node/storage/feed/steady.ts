@@ -42,6 +42,10 @@ export class SteadyClock implements Clock {
     return this.#clock.isReceiving?.() === true
   }
 
+  isOverloaded(): boolean {
+    return this.#clock.isOverloaded?.() === true
+  }
+
   isSaturated(): boolean {
     return this.#clock.isSaturated?.() === true
   }

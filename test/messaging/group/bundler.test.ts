@@ -7,8 +7,14 @@ import { suite } from '../../helper/suite.ts'
 const test = suite('bundles')
 
 /** A queue that delivers whenever its bundler lets it. */
-function queueOf({ isSaturated = true, room = 100, expiresInMs = Number.POSITIVE_INFINITY, unacked = 1 } = {}) {
-  const clock = Object.assign(handClock(), { isSaturated: () => isSaturated })
+function queueOf({
+  isSaturated = true,
+  isOverloaded = false,
+  room = 100,
+  expiresInMs = Number.POSITIVE_INFINITY,
+  unacked = 1,
+} = {}) {
+  const clock = Object.assign(handClock(), { isSaturated: () => isSaturated, isOverloaded: () => isOverloaded })
   const [ready, sizes, waits] = [[], [], []]
   const serve = () => {
     if (bundler.holds(ready.length, room, expiresInMs) || ready.length === 0) return
@@ -39,6 +45,14 @@ test('a steady stream leaves in bundles, and its first message at once', () => {
   assert.ok(waits[0] === 0 && Math.max(...waits) <= 2 * limits.bundleMs, waits.join())
 })
 
+test('an overloaded peer also bundles a slow stream', () => {
+  const { sizes, waits, send, pass } = queueOf({ isOverloaded: true })
+  send(41, limits.bundleMs)
+  pass(2 * limits.bundleMsMax)
+  assert.equal(sizes, [1, ...Array(10).fill(4)])
+  assert.ok(Math.max(...waits) <= 2 * limits.bundleMsMax, waits.join())
+})
+
 for (const [name, options, everyMs] of [
   ['on a peer with idle time', { isSaturated: false }, 1],
   ['for a consumer with a small prefetch', { room: 2 }, 1],
@@ -53,13 +67,18 @@ for (const [name, options, everyMs] of [
   })
 
 test('callers that wait for their replies are rarely held up', () => {
-  for (const callers of [1, 4]) {
-    const { ready, waits, send, pass } = queueOf()
+  for (const [callers, isOverloaded] of [
+    [1, false],
+    [4, false],
+    [4, true],
+  ]) {
+    const { ready, waits, send, pass } = queueOf({ isOverloaded })
     while (waits.length < 4_000) {
       send(callers, 1)
       while (ready.length > 0) pass(1)
     }
     assert.ok(waits.filter((ms) => ms > 0).length < 0.025 * waits.length)
+    assert.ok(Math.max(...waits.slice(100)) <= 2 * limits.bundleMs)
   }
 })
 

@@ -12,11 +12,18 @@ import type { Timer, Timers } from '../../../base/ports.ts'
 const skipsMax = 255
 /** Each useless wait costs a round trip of request and reply up to 60 ms, so two of them must be enough. */
 const backOffFactor = 16
+/** The size of a bundle that an overloaded peer aims at. */
+const bundleMessages = 4
+/** The weight of the latest gap in their mean. */
+const gapWeight = 1 / 4
 
 export class Bundler {
   readonly #clock: Timers
   readonly #release: () => void
   #deliveredAt = Number.NEGATIVE_INFINITY
+  #arrivedAt = Number.NEGATIVE_INFINITY
+  /** The recent mean time between arrivals. */
+  #gapMs = 0
   #timer: Timer | undefined
   #isDue = false
   /** Whether a message has arrived before an earlier one was finished, since the last useless wait. */
@@ -33,8 +40,11 @@ export class Bundler {
 
   /** Call this before the `holds` that first counts a new message. `unfinished` counts the earlier messages. */
   onArrival(unfinished: number): void {
+    const now = this.#clock.now()
+    this.#gapMs += gapWeight * (Math.min(now - this.#arrivedAt, limits.bundleMsMax) - this.#gapMs)
+    this.#arrivedAt = now
     this.#isStream ||= unfinished > 0
-    this.#isDue ||= this.#clock.now() - this.#deliveredAt >= limits.bundleMs
+    this.#isDue ||= now - this.#deliveredAt >= this.#intervalMs()
   }
 
   /** Takes the place of `holds` if no message is ready, or no consumer waits. */
@@ -47,10 +57,11 @@ export class Bundler {
     const isDue = this.#isDue
     this.#isDue = false
     if (isDue || !this.#isStream || ready === 0 || ready >= Math.min(room / 2, limits.groupBusyRecords)) return false
-    const leftMs = this.#deliveredAt + 2 * limits.bundleMs - this.#clock.now()
+    const intervalMs = this.#intervalMs()
+    const leftMs = this.#deliveredAt + 2 * intervalMs - this.#clock.now()
     if (this.#timer === undefined && (this.#skips > 0 || leftMs <= 0 || !this.#clock.isSaturated?.())) return false
     if (expiresInMs < limits.queueImmediateMs) return false
-    this.#timer ??= this.#clock.after(Math.max(limits.bundleMs, leftMs), () => this.#onSilence())
+    this.#timer ??= this.#clock.after(Math.max(intervalMs, leftMs), () => this.#onSilence())
     return true
   }
 
@@ -64,6 +75,12 @@ export class Bundler {
   close(): void {
     this.#timer?.cancel()
     this.#timer = undefined
+  }
+
+  /** The more queues share an overloaded peer, the slower each stream is. A fixed interval would then bundle nothing. */
+  #intervalMs(): number {
+    if (!this.#clock.isOverloaded?.()) return limits.bundleMs
+    return Math.min(limits.bundleMsMax, Math.max(limits.bundleMs, bundleMessages * this.#gapMs))
   }
 
   #onSilence(): void {
