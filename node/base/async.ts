@@ -22,7 +22,7 @@ export function afterAwake(timers: Timers, ms: number, act: () => void): Timer {
 }
 
 /** Settles like `work`, or resolves with undefined after `ms`. The work itself goes on. */
-export function waitAtMost<T>(timers: Timers, ms: number, work: Promise<T>): Promise<T | undefined> {
+export function waitAtMost<T>(timers: Pick<Timers, 'after'>, ms: number, work: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const timer = timers.after(ms, () => resolve(undefined))
     work.then(resolve, reject).finally(() => timer.cancel())

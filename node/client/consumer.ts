@@ -11,6 +11,7 @@ import { consumerDeliveryHead } from '../gateway/http/delivery-frame.ts'
 import { errorOf, warning } from '../gateway/http/failures.ts'
 import { type GroupOpening, largeBytes, openFrame, parseJson, unlimited, wireOptions } from '../gateway/http/frame.ts'
 import type { Codec } from '../messaging/topic/codec.ts'
+import { Hearing } from './hearing.ts'
 import type { Link } from './link.ts'
 import { type Fields, fieldsOf } from './message.ts'
 import { type MakeLeaseLost, RemoteRecord, type Settlement } from './record.ts'
@@ -64,9 +65,10 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
   readonly #ended = Promise.withResolvers<void>()
   readonly #settlements = new Settlements((message) => this.#stream?.send(message))
   readonly #inbox = new Map<number, Delivered>()
+  readonly #hearing = new Hearing(() => this.#stream?.reconnect())
   readonly #begun = new Date()
   readonly #stream: Stream | undefined
-  /** The last suspect record for which we have sent `take`. */
+  /** The record whose `take` awaits its answer. */
   #announced: Delivered | undefined
   /** True if the peer assumes that the application hangs. The peer then sends no records until we send `ask`. */
   #isSuspended = false
@@ -77,13 +79,14 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
     this.#where = checkWhere(where)?.text
     this.#parts = parts
     this.#concurrency = concurrency
-    this.ended = this.#ended.promise
+    this.ended = this.#ended.promise.finally(() => this.#hearing.close())
     this.endOn(signal)
     if (!this.isOver)
       this.#stream = new Stream(parts.link, {
         opening: (isAgain) => this.#opening(isAgain),
         onText: (text) => this.#onText(text),
         onFrame: (bytes) => this.#onFrame(bytes),
+        onHeard: () => this.#hearing.onHeard(),
         onLost: (reason) => this.#onLost(reason),
         onFailed: (error) => this.#fail(error),
       })
@@ -162,6 +165,7 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
     if (this.isOver) return
     const { head, body } = openFrame(bytes, consumerDeliveryHead)
     const { first, attempt, fencingToken, fencingTokens, isSuspect = false, visibilityMs, keepsResults } = head
+    this.#hearing.visibilityMs = visibilityMs ?? this.#hearing.visibilityMs
     const all = fieldsOf(head, body, this.#parts.topic, this.#parts.codec)
     for (const [at, fields] of all.entries()) {
       const delivered = { attempt, fencingToken: fencingTokens?.[at] ?? fencingToken, isAlone: all.length === 1 }
@@ -204,7 +208,8 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
 
   protected take(): RemoteRecord<T> | undefined {
     for (const next of this.#inbox.values()) {
-      if (next.isSuspect) return void runTask('announce a record', this.#announce(next))
+      if (next === this.#announced) return undefined
+      if (next.isSuspect || this.#hearing.isInDoubt) return void runTask('announce a record', this.#announce(next))
       const record = this.#take(next)
       // For logs, the API sends the partition number in the field `feed`.
       if (record !== undefined)
@@ -215,10 +220,11 @@ export class RemoteConsumer<T> extends PullIterator<RemoteRecord<T>> {
   }
 
   async #announce(next: Delivered): Promise<void> {
-    if (this.#announced === next) return
     this.#announced = next
     const reporting = warning('announce a record')
     const isKnown = await this.#settle(next, { type: 'take' }, notTaken).then(() => true, reporting)
+    if (this.#announced === next) this.#announced = undefined
+    this.#hearing.onCaughtUp()
     next.isSuspect = false
     const isWaiting = this.#inbox.get(next.number) === next
     if (isKnown && !isWaiting) runTask('return a record', this.#settle(next, { type: 'nack' }, notTaken))

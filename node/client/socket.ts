@@ -56,7 +56,11 @@ function connectFailure({ url }: ApiEndpoint, error: unknown): GrapevineError<'A
     const sentence = `the certificate of ${url} is not trusted (${reasonOf(error)}): use a host name that it lists, and give its authority in GRAPEVINE_CA or the option \`ca\``
     return new GrapevineError('ApiFailed', sentence, { status: 0 }, error)
   }
-  if (/^(HPE_|EPROTO|ERR_SSL)/.test(code)) return notAPeer({ url }, 'it does not speak HTTP', error)
+  if (/^(EPROTO|ERR_SSL)/.test(code)) {
+    const sentence = `the server at ${url} does not speak TLS: if its API is plain, begin the address with http://`
+    return new GrapevineError('ApiFailed', sentence, { status: 0 }, error)
+  }
+  if (code.startsWith('HPE_')) return notAPeer({ url }, 'it does not speak HTTP', error)
   return connectionLost(`the local API at ${url} does not answer (${reasonOf(error)})`, error)
 }
 

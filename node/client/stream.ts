@@ -14,6 +14,8 @@ export interface StreamParts {
   opening(isAgain: boolean): Opening | Promise<Opening>
   onText(text: string): void
   onFrame?(bytes: Buffer): void
+  /** Called before each message, for each ping, and when a connection has opened. */
+  onHeard?(): void
   /** Called when a connection is lost, together with its state. The stream then reconnects, unless it is closed. */
   onLost?(reason: GrapevineError): void
   /** Called when the stream has failed permanently. Not called after `close()`. */
@@ -66,6 +68,11 @@ export class Stream {
     this.#channel?.sendValue(message)
   }
 
+  /** Gives up the present connection, and connects again. */
+  reconnect(): void {
+    this.#channel?.destroy()
+  }
+
   fail(error: unknown): void {
     this.#end(error)
   }
@@ -109,6 +116,7 @@ export class Stream {
     if (this.#stop.signal.aborted) return
     const heard = (act: () => void) => {
       try {
+        this.#parts.onHeard?.()
         act()
       } catch (error) {
         this.#end(error)
@@ -121,6 +129,7 @@ export class Stream {
           this.#parts.onFrame?.(bytes)
           if (!isOver) this.#link.found(this)
         }),
+      onPing: () => this.#parts.onHeard?.(),
       onClose: () => this.#end(connectionLost()),
     })
     // The first message can hold a position that only the earlier peer understands.
@@ -131,6 +140,7 @@ export class Stream {
     }
     this.#channel = channel
     this.#connections++
+    this.#parts.onHeard?.()
     if (first !== undefined) channel.send(first)
     // Wait before reporting success, because a peer that is shutting down accepts connections and soon ends them.
     const steady = setTimeout(() => this.#link.found(this), steadyMs)

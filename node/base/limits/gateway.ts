@@ -39,6 +39,11 @@ export const gatewayLimits = {
    * forgotten, and may crash another client without that counting as a delivery attempt.
    */
   apiSuspectsMax: 10_000,
+  /**
+   * A `connectPeer` consumer that answers no ping for this long gets no further records, and loses those that it has
+   * not taken. A consumer that hears nothing for this long, and for its visibility timeout, connects again.
+   */
+  apiSilenceMs: 30 * second,
   /** The maximum number of open WebSockets. Further requests are refused with status 503. */
   apiSocketsMax: 256,
   /**

@@ -7,6 +7,7 @@ import { failureOf } from './failures.ts'
 export interface ChannelHandler {
   onText(text: string): void
   onFrame(bytes: Buffer): void
+  onPing?(): void
   onClose(code: number, reason: string): void
 }
 
@@ -28,6 +29,7 @@ export class Channel {
         this.close(1008, 'a message was not understood')
       }
     })
+    socket.on('ping', () => handler.onPing?.())
     // After an error, the `close` event follows and carries the reason.
     socket.on('error', () => {})
     socket.on('close', (code, reason) => {
@@ -87,6 +89,11 @@ export class Channel {
   readonly fail = (error: unknown): void => {
     this.send({ type: 'error', ...failureOf(error) })
     this.close()
+  }
+
+  /** Closes without waiting for the other side. */
+  destroy(): void {
+    this.#socket.terminate()
   }
 
   close(code = 1000, reason = ''): void {

@@ -80,7 +80,7 @@ class ConsumerSession {
   /**
    * The time of the client's last message or pong. A pong proves that the client's process is not stuck on a record.
    */
-  #aliveAt = 0
+  #aliveAt = Date.now()
   /**
    * A client sends `taken` when its application has received a record. This function requeues a record for which no
    * `taken` has arrived.
@@ -159,7 +159,7 @@ class ConsumerSession {
       this.#renew()
     }
     clearInterval(this.#renewal)
-    this.#renewal = setInterval(() => this.#renew(), visibilityMs / 3)
+    this.#renewal = setInterval(() => this.#renew(), Math.min(visibilityMs, limits.apiSilenceMs) / 3)
   }
 
   #consume(group: Consumable): void {
@@ -354,7 +354,10 @@ class ConsumerSession {
     if (this.#ending) this.#closeWhenSettled()
     this.#socket.ping()
     const waiting = this.#waiting()
-    if (waiting.length > 0 && now - this.#takenAt >= 2 * this.#visibilityMs) this.#suspend()
+    const isStuck = waiting.length > 0 && now - this.#takenAt >= 2 * this.#visibilityMs
+    // Other clients may not read their socket while they work.
+    const isSilent = this.#takesBatches && this.#records !== undefined && now - this.#aliveAt >= limits.apiSilenceMs
+    if (isStuck || isSilent) this.#suspend()
     else
       for (const [number, held] of waiting)
         this.#extend(held, this.#visibilityMs).catch((error) => {
@@ -365,11 +368,11 @@ class ConsumerSession {
 
   /**
    * Stops delivering to the client, and requeues the records that the client has not passed to its application. Called
-   * when the application is stuck or very slow: it has taken no record for two visibility timeouts.
+   * when the client is silent, or when its application has taken no record for two visibility timeouts.
    */
   #suspend(): void {
     this.#leave()
-    const isWorking = Date.now() - this.#aliveAt < this.#visibilityMs
+    const isWorking = Date.now() - this.#aliveAt < Math.min(this.#visibilityMs, limits.apiSilenceMs)
     this.#returnWaiting(isWorking ? returnUnused : this.#returnUntaken)
     this.#channel.send({ type: 'left' })
   }

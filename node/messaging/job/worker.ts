@@ -1,7 +1,7 @@
 /** Runs handlers in parallel for the records of any consumer. An embedded peer and a client share this code. */
 
 import { z } from 'zod'
-import { Wakeup } from '../../base/async.ts'
+import { Wakeup, waitAtMost } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere } from '../../base/tasks.ts'
 import type { ConsumeOptions } from '../../base/types/group.ts'
@@ -15,6 +15,8 @@ export interface WorkSource<T> extends Pick<AttemptParts<T>, 'jobs'> {
 
 /** The longest delay that Node's timers support. */
 const timerMsMax = 2 ** 31 - 1
+/** How long a drain that has timed out waits for the answers to its reports. A peer that is cut off gives none. */
+const reportsMs = 2_000
 const timeout = z.number().min(0).max(timerMsMax).optional().describe('takes milliseconds from 0 to 24 days')
 const drainShape = z.strictObject({ timeoutMs: timeout })
 const callback = <F>() =>
@@ -64,13 +66,13 @@ export class RunningWorker<T> implements Worker {
   async drain(options: { timeoutMs?: number | undefined } = {}): Promise<void> {
     checkObject('options', options)
     const { timeoutMs } = checkOptions(drainShape, options)
-    const abandon = (): void => {
-      for (const attempt of this.#attempts) attempt.abandon(new Error('the worker has stopped'))
-    }
-    const timer = timeoutMs === undefined ? undefined : this.#parts.clock.after(timeoutMs, abandon)
+    const { clock } = this.#parts
+    const ended = this.ended.catch(awaitedElsewhere)
     this.#stop.abort()
-    await this.ended.catch(awaitedElsewhere)
-    timer?.cancel()
+    if (timeoutMs === undefined) return ended
+    await waitAtMost(clock, timeoutMs, ended)
+    for (const attempt of this.#attempts) attempt.abandon(new Error('the worker has stopped'))
+    await waitAtMost(clock, reportsMs, ended)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
