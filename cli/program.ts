@@ -17,6 +17,7 @@ import { addInvite } from './command/invite.ts'
 import { job } from './command/job.ts'
 import { link } from './command/link.ts'
 import { log } from './command/log.ts'
+import { addMigrate } from './command/migrate.ts'
 import { namespace } from './command/namespace.ts'
 import { addOpen } from './command/open.ts'
 import { peer } from './command/peer.ts'
@@ -78,7 +79,7 @@ const sections: Readonly<Record<string, readonly (Noun | ((program: Command) => 
   Users: [user],
   Namespaces: [namespace, tenant],
   Links: [link],
-  Definitions: [addApply, addExport],
+  Definitions: [addApply, addExport, addMigrate],
   Development: [addDev, addReset, addChaos],
   Tools: [addDemo, addBench, addSim, addCompletion],
 }

@@ -18,6 +18,12 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   chaos: ['grapevine chaos disconnect'],
   apply: ['grapevine apply definitions.yaml --dry-run', 'grapevine apply definitions.yaml'],
   export: ['grapevine export > definitions.yaml'],
+  migrate: [
+    'grapevine migrate --from amqp://admin@rabbit-1 --dry-run',
+    'grapevine migrate --from kafka://kafka-1:9092,kafka-2:9092',
+    'grapevine migrate --from https://sqs.eu-west-1.amazonaws.com --verify',
+    'grapevine migrate --to amqp://admin@rabbit-1 --until-safe',
+  ],
   reset: ['grapevine reset'],
   wait: ['grapevine wait', 'grapevine wait --peers 3 --timeout 2m'],
   backup: ['grapevine backup peer.tgz', 'grapevine backup all.tgz --cluster'],

@@ -1,11 +1,13 @@
 /** One client's access to one namespace. Every object that a scope returns validates names and checks permissions. */
 
 import type { Clock } from '../base/ports.ts'
+import type { Headers } from '../base/types.ts'
 import type { Policy, PolicyTarget } from '../messaging/queue/policies.ts'
+import { routingHeadersOf } from '../messaging/routing/dead-letters.ts'
 import { ClientIds } from './client-ids.ts'
 import { ScopeCoordinator } from './coordinator.ts'
 import { Exchanges } from './exchanges.ts'
-import type { Guard } from './guard.ts'
+import { type Guard, requireForwarding } from './guard.ts'
 import { ScopeLogs } from './logs.ts'
 import type { BrokerParts } from './parts.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
@@ -62,6 +64,17 @@ export class Scope implements AsyncDisposable {
 
   producer(options: ProducerOptions): Producer {
     return new Producer(this.#parts, this.#guard, options)
+  }
+
+  /**
+   * Returns the headers with which a message that is sent to a queue by name appears to have passed an exchange. The
+   * user must be allowed to configure the queue, and to publish the message to that exchange. Throws `BrokerError`.
+   */
+  headersOfMoved(queue: string, exchangeName: string, routes: readonly string[]): Headers {
+    this.#guard.require('configure', 'queue', queue)
+    if (exchangeName === '') return {}
+    for (const route of routes) requireForwarding(this.#parts, this.#guard, exchangeName, route)
+    return routingHeadersOf(this.#guard.storedName('exchange', exchangeName), routes)
   }
 
   /**

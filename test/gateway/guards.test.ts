@@ -72,6 +72,20 @@ test('only a scope of three parts gives routing keys of a topic exchange', async
   assert.ok(await isAllowed(allNames, publishing('amq.direct', 'device2.state')))
 })
 
+test('a moved message needs the right to configure its queue, and to publish with its exchange and key', async ({
+  use,
+}) => {
+  const { isAllowed } = await withTokens(use)
+  const moving = (routingKey) => (channel) => {
+    const moved = { exchange: 'amq.topic', routingKey, properties: Buffer.alloc(2) }
+    channel.sendToQueue('inbox', Buffer.from('x'), { headers: { 'grapevine-moved': moved } })
+    return channel.waitForConfirms()
+  }
+  assert.ok(await isAllowed([...allNames, ownKeys], moving('device1.state')))
+  assert.not.ok(await isAllowed([...allNames, ownKeys], moving('device2.state')))
+  assert.not.ok(await isAllowed(['write:%2F/*', ownKeys], moving('device1.state')))
+})
+
 test('dead letters, alternate exchanges and bindings of exchanges stay within the routing keys', async ({ use }) => {
   const { peer, provider, tokenOf, isAllowed } = await withTokens(use)
   const deadLetters = (name, key) => (channel) =>
@@ -221,19 +235,6 @@ test('a WebSocket client cannot make the peer hold a large message before its lo
   socket.send(Buffer.alloc(2_000_000), { fin: false })
   socket.ping()
   assert.is(await ending, 'closed')
-})
-
-test("the manual's shovel keeps the routing keys that a retry queue needs", async ({ use }) => {
-  const peer = await peerOf(use)
-  const channel = await channelAt(use, `amqp://${await addressOf(use, peer, 'amqp')}`)
-  await channel.assertQueue('billing')
-  await channel.bindQueue('billing', 'amq.topic', 'order.*')
-  await channel.assertQueue('retry', { messageTtl: 10, deadLetterExchange: 'amq.topic' })
-  await channel.assertExchange('move.retry', 'fanout')
-  await channel.bindQueue('retry', 'move.retry', '')
-  // A shovel with only `dest-exchange` publishes each message with its own key.
-  for (let count = 0; count < 10; count++) await publishing('move.retry', 'order.paid')(channel)
-  await until(async () => (await channel.checkQueue('billing')).messageCount === 10)
 })
 
 test.run()

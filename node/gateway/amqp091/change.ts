@@ -8,7 +8,7 @@ export interface PropertyChanges {
   headers?: FieldChanges
   replyTo?: string
   /** Pass `expiration: undefined` to remove the message's `expiration` property. */
-  expiration?: undefined
+  expiration?: string | undefined
 }
 
 const noTable = Buffer.alloc(4)

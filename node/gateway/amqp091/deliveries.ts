@@ -1,7 +1,7 @@
 /** Sends the deliveries of a channel. Gives each message a delivery tag, and tracks the message until it is settled. */
 
 import { limits } from '../../base/limits.ts'
-import { routingHeaders } from '../../base/message/headers.ts'
+import { routingHeaders, sendHeaders } from '../../base/message/headers.ts'
 import { unpackContent } from '../../base/message/overflow.ts'
 import type { Headers } from '../../base/types.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
@@ -15,6 +15,7 @@ import type { Consumer } from './consumer.ts'
 import type { Session } from './core.ts'
 import { AmqpError } from './errors.ts'
 import { PropertiesWriter } from './message.ts'
+import { lifeHeader, moverTag } from './moved.ts'
 import { policyKeys, queueArguments } from './options.ts'
 import { deliveryTemplateOf, type Outbox } from './outbox.ts'
 import { settingsOf } from './queues.ts'
@@ -96,7 +97,8 @@ export class Deliveries {
   /** Sends a message to a consumer. */
   deliver(record: Delivery, consumer: Consumer): void {
     const { headers, value } = unpackContent(record)
-    const properties = this.#propertiesOf(headers, record, consumer.source)
+    const usual = this.#propertiesOf(headers, record, consumer.source)
+    const properties = consumer.tag === moverTag ? this.#withLife(usual, headers) : usual
     const exchange = headers[routingHeaders.exchange]
     const routingKey = routingKeyOf(headers, consumer.source.name)
     let last = consumer.lastDelivery
@@ -129,6 +131,12 @@ export class Deliveries {
       messageCount,
     })
     this.#outbox.content(this.#channel, { properties: this.#propertiesOf(headers, record, source), body: value })
+  }
+
+  #withLife(properties: Buffer, headers: Headers): Buffer {
+    const lifeMs = Number(headers[sendHeaders.expires]) - this.#scope.clock.now()
+    if (Number.isNaN(lifeMs)) return properties
+    return changeProperties(properties, { headers: { [lifeHeader]: Math.max(1, Math.ceil(lifeMs)) } })
   }
 
   #propertiesOf(headers: Headers, { attempt, streamOffset }: Delivery, { isQuorum }: Source): Buffer {

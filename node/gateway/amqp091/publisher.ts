@@ -15,6 +15,7 @@ import type { FieldValue } from './field-table.ts'
 import { lifeMsMax, refuseInvalid } from './invalid.ts'
 import { PropertiesReader, type ReadProperties } from './message.ts'
 import type { Fields, Properties } from './methods.ts'
+import { type Moved, movedIn } from './moved.ts'
 import type { Content } from './outbox.ts'
 import { replyTo } from './queues.ts'
 
@@ -109,23 +110,39 @@ export class Publisher {
 
   #envelopeOf({ exchange, routingKey }: Publish, given: ReadProperties): Envelope {
     const { properties } = given
-    const { user } = this.#parts
-    if (user !== undefined && (properties.userId ?? user) !== user) {
-      const sentence = `user_id property set to '${properties.userId}' but authenticated user was '${user}'`
-      throw new AmqpError('PRECONDITION_FAILED', sentence)
-    }
+    const moved = exchange === '' ? movedIn(properties) : undefined
+    if (moved !== undefined) return this.#movedEnvelope(routingKey, moved)
+    this.#checkUser(properties)
     const { CC, BCC } = properties.headers ?? {}
     const isChanged = BCC !== undefined || properties.replyTo === replyTo
     const read = isChanged ? this.#changedProperties(given) : given
-    const expiresMs = lifeOf(properties)
-    if (expiresMs !== undefined && expiresMs > lifeMsMax) refuseInvalid('an expiration above ten years')
     return {
       exchange: exchange === '' ? undefined : exchange,
       routes: (CC ?? BCC) === undefined ? [routingKey] : [...new Set([routingKey, ...keysIn(CC), ...keysIn(BCC)])],
       headers: read.headers,
-      expiresMs,
+      expiresMs: lifeOf(properties),
       rank: properties.priority ?? 0,
     }
+  }
+
+  #movedEnvelope(queue: string, { exchange, routingKey, properties: exact, lifeMs }: Moved): Envelope {
+    const { properties, headers } = this.#changed.read(Buffer.from(exact))
+    this.#checkUser(properties)
+    const routes = [...new Set([routingKey, ...keysIn(properties.headers?.CC)])]
+    return {
+      exchange: undefined,
+      routes: [queue],
+      headers: { ...headers, ...this.#parts.scope.headersOfMoved(queue, exchange, routes) },
+      expiresMs: lifeMs === undefined ? lifeOf(properties) : Math.min(lifeMs, lifeMsMax),
+      rank: properties.priority ?? 0,
+    }
+  }
+
+  #checkUser({ userId }: Properties): void {
+    const { user } = this.#parts
+    if (user === undefined || (userId ?? user) === user) return
+    const sentence = `user_id property set to '${userId}' but authenticated user was '${user}'`
+    throw new AmqpError('PRECONDITION_FAILED', sentence)
   }
 
   /**
@@ -156,6 +173,8 @@ function keysIn(value: FieldValue | undefined): string[] {
 /** Returns the time to live from the message's `expiration` property, in ms. */
 function lifeOf({ expiration }: Properties): number | undefined {
   if (expiration === undefined) return undefined
-  if (/^\d{1,15}$/.test(expiration)) return Number(expiration)
-  throw new AmqpError('PRECONDITION_FAILED', `invalid expiration '${expiration}': it takes milliseconds`)
+  if (!/^\d{1,15}$/.test(expiration))
+    throw new AmqpError('PRECONDITION_FAILED', `invalid expiration '${expiration}': it takes milliseconds`)
+  if (Number(expiration) > lifeMsMax) refuseInvalid('an expiration above ten years')
+  return Number(expiration)
 }

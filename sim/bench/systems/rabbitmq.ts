@@ -47,7 +47,8 @@ export async function connectAmqp(place: string, info: ClientInfo, type: QueueTy
   return new RabbitMqUser(connection, await connection.createConfirmChannel(), type, info)
 }
 
-async function startRabbit(folder: string, nodes: number): Promise<Server> {
+/** With `managementPort`, a single node also serves the management API. */
+export async function startRabbit(folder: string, nodes: number, managementPort?: number): Promise<Server> {
   const mapperPort = String(await freePort())
   const names = Array.from({ length: nodes }, (_, i) => `bench${i}@localhost`)
   const [first = '', ...others] = names
@@ -55,9 +56,10 @@ async function startRabbit(folder: string, nodes: number): Promise<Server> {
     'cluster_formation.peer_discovery_backend = classic_config',
     `cluster_formation.classic_config.nodes.1 = ${first}`,
   ]
-  writeFileSync(join(folder, 'plugins'), '[].\n')
+  const management = `management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = ${managementPort}\n`
+  writeFileSync(join(folder, 'plugins'), managementPort ? '[rabbitmq_management].\n' : '[].\n')
   // The first node gets no list of cluster nodes, because it would search for the listed nodes for two minutes.
-  writeFileSync(join(folder, 'first.conf'), '')
+  writeFileSync(join(folder, 'first.conf'), managementPort ? management : '')
   writeFileSync(join(folder, 'others.conf'), `${config.join('\n')}\n`)
   writeFileSync(join(folder, '.erlang.cookie'), 'bench', { mode: 0o400 })
   const start = (name: string, config: string) => startNode({ folder, name, mapperPort, config: join(folder, config) })
