@@ -56,6 +56,14 @@ test('records keep their offsets, and gaps of any size stay gaps', async ({ use 
   assert.equal(native, [12, 15, 20, 21, far, far + 3])
 })
 
+test('the start of the origin applies once its offsets are committed, also in a later request', async ({ use }) => {
+  const { client } = await start(use)
+  assert.is(await store(client, 0, 3, [], { start: 5 }), 'one 3 3')
+  assert.is(await offsetAt(client, 'orders', -2), 0)
+  assert.is(await store(client, 3, 9, [fetched([6, 8])], { start: 7 }), 'one 9 9')
+  assert.is(await offsetAt(client, 'orders', -2), 5)
+})
+
 test('the key index finds the records of a batch with gaps', async ({ use }) => {
   const peer = await peerOf(use)
   await peer.log('orders').create()

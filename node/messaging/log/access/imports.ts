@@ -35,9 +35,15 @@ export interface Imported {
   readonly closure?: Closure | undefined
 }
 
+interface Mark {
+  readonly origin: string
+  readonly start: number
+  readonly end: number
+}
+
 const importCall: LeaderCall<Import, Imported> = { name: 'import' }
 const importedCall: LeaderCall<object, Imported> = { name: 'imported' }
-/** Has the origin and the imported end. Each batch of imported blocks changes it, so it can never lag behind them. */
+/** Has the `Mark`. Each batch of imported blocks changes it, so it can never lag behind them. */
 const register = 'imported'
 
 type Context = Pick<LogContext, 'calls' | 'hooks' | 'me' | 'random'>
@@ -51,7 +57,7 @@ export class Imports {
   constructor(logs: Context) {
     this.#logs = logs
     logs.calls.serve(importCall, (replica, request) => this.#onImport(replica, request))
-    logs.calls.serve(importedCall, (replica) => confirmed(replica, stateOf(replica)))
+    logs.calls.serve(importedCall, settled)
   }
 
   /** Safe to repeat. The result's `importedEnd` says where to continue, because some or all blocks may be refused. */
@@ -64,23 +70,27 @@ export class Imports {
   }
 
   async #onImport(replica: Replica, { origin, first, start, data }: Import): Promise<Imported | undefined> {
-    const before = stateOf(replica)
-    const isNext = before.end === first && before.importedEnd === first && (first === 0 || before.origin === origin)
-    if (!isNext) return confirmed(replica, before)
+    const before = markOf(replica)
+    const isNext = replica.end === first && before.end === first && (first === 0 || before.origin === origin)
+    if (!isNext) return settled(replica)
+    const source = first === 0 ? { origin, start } : before
     let closure: Closure | undefined
     const onOutcomes: OnOutcomes = ([outcome]) => {
       if (outcome !== undefined && 'closure' in outcome) closure = outcome.closure
     }
     for (const blocks of batchesOf(data.flatMap((part) => splitBlocks(buffer(part)))))
-      if (!this.#append(replica, origin, blocks, onOutcomes)) break
-    const after = await confirmed(replica, stateOf(replica))
-    if (first > 0 || start === 0 || start > after.end) return { ...after, closure }
-    replica.removeBefore(start)
-    return confirmed(replica, { ...after, closure })
+      if (!this.#append(replica, source, blocks, onOutcomes)) break
+    const after = await settled(replica)
+    return { ...after, closure }
   }
 
   /** Returns false unless the leader has taken all blocks. */
-  #append(replica: Replica, origin: string, blocks: readonly Uint8Array[], onOutcomes: OnOutcomes): boolean {
+  #append(
+    replica: Replica,
+    { origin, start }: Omit<Mark, 'end'>,
+    blocks: readonly Uint8Array[],
+    onOutcomes: OnOutcomes,
+  ): boolean {
     const { hooks, me, random } = this.#logs
     if (replica.leadership === undefined) return false
     const publisher = getOrAdd(this.#publishers, replica.leadership, () => ({
@@ -93,7 +103,7 @@ export class Imports {
     let taken = 0
     const onTaken = (count: number) => {
       taken = count
-      return new Map([[register, new MessageWriter().text(1, origin).int(2, replica.end).finish()]])
+      return new Map([[register, new MessageWriter().text(1, origin).int(2, replica.end).int(3, start).finish()]])
     }
     hooks.append(replica, { publisher: publisher.id, floor, items, hasBlocks: true, onTaken }, onOutcomes, me)
     return taken === blocks.length
@@ -101,15 +111,27 @@ export class Imports {
 }
 
 /** Includes uncommitted blocks. */
-function stateOf({ registers, end }: Replica): Imported {
+function markOf({ registers }: Replica): Mark {
   const value = registers.get(register)?.value
-  if (value === undefined) return { origin: '', importedEnd: 0, end }
+  if (value === undefined) return { origin: '', start: 0, end: 0 }
   const fields = new MessageReader(value)
-  return { origin: fields.text(1), importedEnd: fields.int(2), end }
+  return { origin: fields.text(1), end: fields.int(2), start: fields.int(3) }
 }
 
-function confirmed(replica: Replica, state: Imported): Promise<Imported> {
-  return new Promise((resolve) => replica.confirm(() => resolve(state)))
+/**
+ * Resolves with the present state, once it is committed. Only committed offsets can be removed, so applying the
+ * origin's start is a second step, which a leader may have left to its successor.
+ */
+async function settled(replica: Replica): Promise<Imported> {
+  const { origin, start, end: importedEnd } = markOf(replica)
+  const { end } = replica
+  const confirm = () => new Promise<void>((resolve) => replica.confirm(resolve))
+  await confirm()
+  if (replica.start < start && start <= importedEnd) {
+    replica.removeBefore(start)
+    await confirm()
+  }
+  return { origin, importedEnd, end }
 }
 
 /** Splits blocks into groups that each fit into one batch, together with the register. */
