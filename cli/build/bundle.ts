@@ -55,6 +55,10 @@ export async function bundle(place: Place, { sourcemap = false, plugins = [] as 
     input: Object.fromEntries([...doors, ...programs].map((name) => [name, join(root, `${name}.ts`)])),
     platform: 'node',
     external: isOutside,
+    // The main entry of this part of Kafka's client reads a file beside its code.
+    resolve: {
+      alias: { '@platformatic/wasm-utils': join(root, 'node_modules/@platformatic/wasm-utils/dist/bundled.js') },
+    },
     plugins: [keepPlaces(place), withoutUnusedCiphers, ...plugins],
     logLevel: 'warn',
   })
