@@ -6,6 +6,7 @@ import { type PlaceOptions, warn, withPeer } from '../connect/open.ts'
 import { type EndOptions, otherEndOf, ownEndOf, passwordVariable, refusal } from '../migrate/ends.ts'
 import type { End, Setting } from '../migrate/migration.ts'
 import { migrate, type RunOptions, verify } from '../migrate/run.ts'
+import { systems } from '../migrate/systems.ts'
 import { each, folder } from '../options/argument.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
 
@@ -50,7 +51,7 @@ async function run(options: Options): Promise<void> {
   const option = options.to === undefined ? 'from' : 'to'
   const url = options[option]
   if (url === undefined) throw refusal('from', 'give the other system with --from URL, or with --to URL to move back')
-  const [system, other] = await otherEndOf(option, url, options)
+  const [system, other] = await otherEndOf(systems, option, url, options)
   const { open } = await system.load()
   await withPeer(options, async ({ peer }, stop) => {
     const own = await ownEndOf(peer, system, options)

@@ -3,8 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { textOf } from '../../node/base/wire/file-text.ts'
 import { authorityIn, splitLogin } from '../../node/client/environment.ts'
 import { GrapevineError, type Peer } from '../../node/index.ts'
-import type { End } from './migration.ts'
-import { type System, systems } from './systems.ts'
+import type { End, System } from './migration.ts'
 
 export interface EndOptions {
   via?: string
@@ -51,7 +50,12 @@ async function textIn(option: string, path: string | undefined): Promise<string 
 }
 
 /** Returns the end that `--from` or `--to` names. Rejects with `InvalidOption`. */
-export async function otherEndOf(option: string, url: string, options: EndOptions): Promise<[System, End]> {
+export async function otherEndOf(
+  systems: readonly System[],
+  option: string,
+  url: string,
+  options: EndOptions,
+): Promise<[System, End]> {
   const address = addressOf(option, url)
   const system = systems.find(({ schemes }) => schemes.includes(address.scheme))
   if (system === undefined) {

@@ -80,3 +80,11 @@ export interface Migration {
 
 /** Rejects with an error that names the end and the cause, such as a refused login. */
 export type OpenMigration = (setting: Setting) => Promise<Migration>
+
+export interface System {
+  readonly name: string
+  /** As in `grapevine up --serve`. */
+  readonly protocol: string
+  readonly schemes: readonly string[]
+  load(): Promise<{ open: OpenMigration }>
+}

@@ -1,13 +1,5 @@
 /** The systems that `grapevine migrate` knows. Their clients are loaded on demand. */
-import type { OpenMigration } from './migration.ts'
-
-export interface System {
-  readonly name: string
-  /** As in `grapevine up --serve`. */
-  readonly protocol: string
-  readonly schemes: readonly string[]
-  load(): Promise<{ open: OpenMigration }>
-}
+import type { System } from './migration.ts'
 
 export const systems: readonly System[] = [
   { name: 'RabbitMQ', protocol: 'amqp', schemes: ['amqp', 'amqps'], load: () => import('./rabbitmq/migration.ts') },

@@ -1,4 +1,4 @@
-/** Reads and creates the definitions of an end: RabbitMQ's through its management API, and the peer's through its own. */
+/** Reads and creates the definitions of an end, through RabbitMQ's management API or the peer's own API. */
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import { text } from 'node:stream/consumers'

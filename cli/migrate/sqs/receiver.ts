@@ -10,14 +10,14 @@ export interface Received extends Taken {
   readonly message: Message
 }
 
-export const batchMax = 10
+const batchMax = 10
 const receivesMax = 10
 /** After a kill, the held messages return after this time. */
 const visibilitySeconds = 30
 const renewMs = 10_000
 const waitSeconds = 5
 
-export function chunksOf<T>(all: readonly T[]): T[][] {
+function chunksOf<T>(all: readonly T[]): T[][] {
   const length = Math.ceil(all.length / batchMax)
   return Array.from({ length }, (_, at) => all.slice(at * batchMax, (at + 1) * batchMax))
 }

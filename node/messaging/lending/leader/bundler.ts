@@ -77,7 +77,7 @@ export class Bundler {
     this.#timer = undefined
   }
 
-  /** The more queues share an overloaded peer, the slower each stream is. A fixed interval would then bundle nothing. */
+  /** The more queues share an overloaded peer, the slower each stream is. A fixed interval would bundle nothing. */
   #intervalMs(): number {
     if (!this.#clock.isOverloaded?.()) return limits.bundleMs
     return Math.min(limits.bundleMsMax, Math.max(limits.bundleMs, bundleMessages * this.#gapMs))
