@@ -1,6 +1,7 @@
 /** Prints the plan of a migration, reports its progress, and says when it is safe to switch. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from '../../node/base/async.ts'
+import { expecting } from '../../node/base/tasks.ts'
 import { countOf, note, table, tell, write, writeJson } from '../output.ts'
 import type { Migration, Plan, Progress, Setting } from './migration.ts'
 
@@ -65,7 +66,7 @@ async function watch(migration: Migration, setting: Setting, options: RunOptions
       else note(line)
     }
     if (isSafe && options.untilSafe) break
-    await sleep(progressMs, undefined, { signal: stop }).catch(() => undefined)
+    await sleep(progressMs, undefined, { signal: stop }).catch(expecting('AbortError'))
   }
   return state.quiet >= safeAnswers
 }

@@ -60,6 +60,7 @@ export class Channels {
     return () => {
       if (opening === undefined) {
         opening = open()
+        // The caller gets the error, and the next caller tries again.
         opening.catch(forget)
       }
       return opening

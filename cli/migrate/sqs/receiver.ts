@@ -43,8 +43,10 @@ export class Receiver implements Taker<Received> {
     this.#source = source
     this.#url = source.urlOf(queue)
     this.#isFifo = queue.endsWith('.fifo')
-    // A failed renewal can only make a message arrive twice.
-    this.#renewal = setInterval(() => void Promise.allSettled([this.#hide(visibilitySeconds)]), renewMs)
+    this.#renewal = setInterval(() => {
+      // A failed renewal can only make a message arrive twice.
+      this.#hide(visibilitySeconds).catch(() => undefined)
+    }, renewMs)
   }
 
   async take(max: number): Promise<Received[]> {
