@@ -97,6 +97,7 @@ test('every command has help, with --json', () => {
       'link',
       'apply',
       'export',
+      'migrate',
       'dev',
       'reset',
       'chaos',
