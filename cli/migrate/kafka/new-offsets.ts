@@ -1,6 +1,6 @@
 /**
  * Writes a partition to Kafka, which chooses the offsets. All runs of the command use one idempotent producer, whose
- * sequence numbers follow from Kafka's offsets. So Kafka refuses a late request of a run that was killed.
+ * sequence numbers follow from Kafka's offsets. So Kafka stores a late request of a killed run at most once.
  */
 import { join } from 'node:path'
 import {
@@ -20,6 +20,7 @@ import { addRun, type Beginning, Journal, type Run } from './journal.ts'
 import { batchAt, type Chunk, offsetOf } from './reading.ts'
 import { importedIn } from './same-offsets.ts'
 import type { Ends, Route, Sink } from './sink.ts'
+import { type Sending, Unconfirmed } from './unconfirmed.ts'
 
 export interface WayBack extends Ends {
   readonly folder: string
@@ -37,6 +38,9 @@ export class NewOffsets implements Sink {
   route: Route
   readonly #way: WayBack
   readonly #journal: Journal
+  readonly #unconfirmed: Unconfirmed
+  /** The records that an earlier run may have sent. They go first. */
+  #repeated: Sending | undefined
   #shared = 0
   #batchBytes: number | undefined
   position = 0
@@ -46,39 +50,50 @@ export class NewOffsets implements Sink {
   static async open(way: WayBack, route: Route): Promise<Sink> {
     const { from, to } = route
     // A topic that was created again at either end has another id, and so gets a new journal.
-    const journal = await Journal.read(join(way.folder, `${from.topic.id}-${to.topic.id}-${to.partition}`))
-    const sink = new NewOffsets(way, route, journal)
+    const path = join(way.folder, `${from.topic.id}-${to.topic.id}-${to.partition}`)
+    const journal = await Journal.read(path)
+    const sink = new NewOffsets(way, route, journal, new Unconfirmed(`${path}.unconfirmed`))
     sink.end = await offsetOf(way.destination, to, 'end')
     sink.conflict = await (journal.beginning === undefined ? sink.#begin() : sink.#resume(journal.beginning))
     return sink
   }
 
-  private constructor(way: WayBack, route: Route, journal: Journal) {
+  private constructor(way: WayBack, route: Route, journal: Journal, unconfirmed: Unconfirmed) {
     this.route = route
     this.#way = way
     this.#journal = journal
+    this.#unconfirmed = unconfirmed
   }
 
   async store({ batches, next }: Chunk, onStored: (records: number) => void): Promise<void> {
-    const records = batches.flatMap((batch) => recordsOfBlock(batch))
+    if (this.#repeated !== undefined) await this.#send(this.#repeated, onStored)
+    this.#repeated = undefined
+    const records = batches.flatMap((batch) => recordsOfBlock(batch)).filter(({ offset }) => offset >= this.position)
     const last = batches.at(-1)
-    if (last !== undefined) {
-      const beginning = this.#journal.beginning ?? (await this.#writeBeginning())
-      const runs: Run[] = []
-      for (const [at, { offset }] of records.entries()) addRun(runs, [offset, this.end + at, 1])
-      await this.#journal.write({ runs })
-      this.#batchBytes ??= await this.#askBatchBytes()
-      for (const part of partsOf(records, this.#batchBytes)) {
-        const numbered = part.map((record, offset) => ({ ...record, offset }))
-        const { producer, epoch } = beginning
-        const sequence = sequenceAt(this.end, beginning)
-        const batch = encodeBlock(numbered, { first: 0, next: part.length, producer, epoch, sequence })
-        await this.#produce(recompressed(batch, blockHeaderOf(last).compression))
-        this.end += part.length
-        onStored(part.length)
-      }
+    if (last !== undefined && records.length > 0)
+      await this.#send({ end: this.end, records, compression: blockHeaderOf(last).compression }, onStored)
+    this.position = Math.max(this.position, next)
+  }
+
+  async #send(sending: Sending, onStored: (records: number) => void): Promise<void> {
+    const { records, compression } = sending
+    const beginning = this.#journal.beginning ?? (await this.#writeBeginning())
+    await this.#unconfirmed.keep(sending)
+    const runs: Run[] = []
+    for (const [at, { offset }] of records.entries()) addRun(runs, [offset, this.end + at, 1])
+    await this.#journal.write({ runs })
+    this.#batchBytes ??= await this.#askBatchBytes()
+    for (const part of partsOf(records, this.#batchBytes)) {
+      const numbered = part.map((record, offset) => ({ ...record, offset }))
+      const { producer, epoch } = beginning
+      const sequence = sequenceAt(this.end, beginning)
+      const batch = encodeBlock(numbered, { first: 0, next: part.length, producer, epoch, sequence })
+      await this.#produce(recompressed(batch, compression))
+      this.end += part.length
+      this.position = (part.at(-1) as BlockRecord).offset + 1
+      onStored(part.length)
     }
-    this.position = next
+    await this.#unconfirmed.clear()
   }
 
   offsetOf(offset: number): number | undefined {
@@ -117,6 +132,7 @@ export class NewOffsets implements Sink {
     const [from, , arrived] = this.#journal.last ?? [beginning.shared, 0, 0]
     this.#shared = beginning.shared
     this.position = from + arrived
+    this.#repeated = await this.#unconfirmed.from(this.end)
     if (isNoted && (await this.#endsWithOwnBatch(beginning))) return undefined
     const advice = `To copy all records again, delete the topic in ${destination.name}. To leave it out, use --only`
     return `another client has written to it in ${destination.name} since the copy began. ${advice}`
