@@ -31,6 +31,8 @@ export interface SendingRule<O, R> {
   receiptAt(first: R, places: number): R
   /** Whether the record is stored once, even if it is sent to a second peer. */
   isRepeatable?(options: O): boolean
+  /** Whether the record may take any connection. The peer must have accepted its destination before. */
+  mayShare?(options: O): boolean
 }
 
 const receiptShape = z.custom<object>((value) => typeof value === 'object' && value !== null)
@@ -45,35 +47,44 @@ const peerMessage = z.discriminatedUnion('type', [
 /** A peer accepts only a few hundred WebSockets, and most of them are needed for consumers. */
 const connectionsMax = 4
 const idleMs = 5_000
+/** Far below the peer's window, so that the other queues have left a connection before a stalled queue fills it. */
+const sharedBytesMax = limits.apiWindowBytes / 16
 
 export class RemoteSender<O extends object, R> {
-  readonly #owner: RemoteOwner
   readonly #rule: SendingRule<O, R>
-  readonly #connections: Connection<O, R>[] = []
-  /** Each topic or log always uses the same connection, which keeps its records in order. */
+  readonly #connections: Connection<O, R>[]
+  /** A topic or log has one connection at a time, which keeps its records in order. */
   readonly #byName = new Map<string, Connection<O, R>>()
 
   constructor(owner: RemoteOwner, rule: SendingRule<O, R>) {
-    this.#owner = owner
     this.#rule = rule
+    this.#connections = Array.from({ length: connectionsMax }, () => new Connection(owner, rule))
   }
 
   send(to: string, record: RecordInput, options: O): Promise<R> {
-    const connection = this.#byName.get(to) ?? this.#next()
-    this.#byName.set(to, connection)
+    const last = this.#byName.get(to)
+    const mayMove = this.#rule.mayShare?.(options) && !last?.isSending(to)
+    const connection = mayMove ? this.#firstFree() : (last ?? this.#next())
+    if (connection !== last) this.#byName.set(to, connection)
     return connection.send(to, record, options)
   }
 
   #next(): Connection<O, R> {
-    const turn = this.#byName.size % connectionsMax
-    this.#connections[turn] ??= new Connection(this.#owner, this.#rule)
-    return this.#connections[turn]
+    return this.#connections[this.#byName.size % connectionsMax] as Connection<O, R>
+  }
+
+  /** Records on one connection share their reads and writes, which saves a tenth of the peer's time. */
+  #firstFree(): Connection<O, R> {
+    const free = this.#connections.find(({ pendingBytes }) => pendingBytes < sharedBytesMax)
+    return free ?? this.#connections.reduce((least, each) => (each.pendingBytes < least.pendingBytes ? each : least))
   }
 }
 
 /** A queue remembers a deduplication id much longer than this. */
 const repeatMs = limits.queueDedupMs / 5
 const repeatPauseMs = 100
+/** Stands for a record's key, headers and framing (guess). */
+const recordOverheadBytes = 128
 
 interface Unsent<O> {
   id: number
@@ -82,12 +93,20 @@ interface Unsent<O> {
   options: O
 }
 
+interface Pending<R> {
+  answer: PromiseWithResolvers<R>
+  bytes: number
+}
+
 class Connection<O extends object, R> {
   readonly #owner: RemoteOwner
   readonly #rule: SendingRule<O, R>
   /** The connection's default topic or log. The first message names it, and later messages to it omit the name. */
   #usual = ''
-  readonly #pending = new Map<number, PromiseWithResolvers<R>>()
+  readonly #pending = new Map<number, Pending<R>>()
+  #pendingBytes = 0
+  /** The id of the last record for each topic or log. */
+  readonly #lastIds = new Map<string, number>()
   /**
    * Resolves when no record is pending. `drain()` tracks this one promise, because tracking each record would cost as
    * much as sending it.
@@ -107,10 +126,22 @@ class Connection<O extends object, R> {
     this.#rule = rule
   }
 
+  get pendingBytes(): number {
+    return this.#pendingBytes
+  }
+
+  /** The peer reads in order. So after its answer to the last record, no later record can overtake an earlier one. */
+  isSending(to: string): boolean {
+    return this.#pending.has(this.#lastIds.get(to) ?? -1)
+  }
+
   send(to: string, record: RecordInput, options: O): Promise<R> {
     const id = this.#ids++
     const answer = Promise.withResolvers<R>()
-    this.#pending.set(id, answer)
+    const bytes = record.value.length + recordOverheadBytes
+    this.#pending.set(id, { answer, bytes })
+    this.#pendingBytes += bytes
+    this.#lastIds.set(to, id)
     clearTimeout(this.#idle)
     if (this.#unsent.length === 0) setImmediate(() => runTask('send records', this.#sendAll()))
     this.#unsent.push({ id, to, record, options })
@@ -163,13 +194,14 @@ class Connection<O extends object, R> {
   #take(id: number): PromiseWithResolvers<R> | undefined {
     const pending = this.#pending.get(id)
     this.#pending.delete(id)
+    this.#pendingBytes -= pending?.bytes ?? 0
     this.#repeatable.delete(id)
     if (this.#pending.size === 0) {
       this.#busy?.resolve()
       this.#busy = undefined
       this.#closeWhenIdle()
     }
-    return pending
+    return pending?.answer
   }
 
   #closeWhenIdle(): void {

@@ -57,6 +57,7 @@ export const publishing: SendingRule<PublishingOptions, Receipt> = {
   isLike: (a, b) => a.confirm === b.confirm && a.timeoutMs === b.timeoutMs && a.isQueue === b.isQueue,
   receiptAt: (first, places) => ({ ...first, index: first.index + places }),
   isRepeatable: ({ isQueue }) => isQueue === true,
+  mayShare: ({ isQueue }) => isQueue === true,
 }
 
 const resultShape = z.object({ published: z.number(), confirmed: z.number(), copies: z.number() })

@@ -4,7 +4,7 @@ import type { WebSocket } from 'ws'
 import type { z } from 'zod'
 import { GrapevineError } from '../../base/errors.ts'
 import { Inbox } from '../../base/inbox.ts'
-import type { Outgoing, Receipt, TopicName } from '../../base/types.ts'
+import type { Outgoing, Receipt } from '../../base/types.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import type { Caller } from './caller.ts'
 import { Channel } from './channel.ts'
@@ -12,6 +12,7 @@ import { badRequest, type Failure, failureOf } from './failures.ts'
 import { openFrame, openOutgoing, parseJson, publisherMessage, publishHead, publishOpening } from './frame.ts'
 
 type Opening = z.infer<typeof publishOpening>
+type Head = z.infer<typeof publishHead>
 interface BulkPart {
   records: Outgoing<Uint8Array>[]
   bytes: number
@@ -101,11 +102,8 @@ class PublishSession {
     if (!this.#topic) throw badRequest('records came before the opening message')
     const { head, body } = openFrame(bytes, publishHead)
     if (this.#isBulk && head.topic !== undefined) throw badRequest('all parts of one publishMany go to one topic')
-    const topic = head.topic === undefined ? this.#topic : this.#broker.topic(head.topic)
-    if (head.isQueue && !this.#broker.isQueue(topic.name)) {
-      this.#refuseDeleted(topic.name, head)
-      return
-    }
+    const topic = head.isQueue ? this.#queueOf(head, this.#topic) : this.#topicOf(head, this.#topic)
+    if (topic === undefined) return
     const records = this.#broker.withRules(topic.name, openOutgoing(body, head.count))
     this.#caller.restrictHeaders(records)
     this.#channel.hold(bytes.length)
@@ -127,15 +125,28 @@ class PublishSession {
       }
   }
 
-  #refuseDeleted(topic: TopicName, { id = 0, count }: z.infer<typeof publishHead>): void {
-    const failure = failureOf(new GrapevineError('TopicDeleted', `queue ${topic} was deleted`, { topic }))
-    for (let at = 0; at < count; at++) this.#answer({ id: id + at, failure })
+  #topicOf({ topic }: Head, usual: BrokerTopic): BrokerTopic {
+    return topic === undefined ? usual : this.#broker.topic(topic)
+  }
+
+  /** Refuses only this message, because a client's queues share their connection. */
+  #queueOf(head: Head, usual: BrokerTopic): BrokerTopic | undefined {
+    try {
+      const topic = this.#topicOf(head, usual)
+      if (this.#broker.isQueue(topic.name)) return topic
+      throw new GrapevineError('TopicDeleted', `queue ${topic.name} was deleted`, { topic: topic.name })
+    } catch (error) {
+      const { id = 0, count } = head
+      const failure = failureOf(error)
+      for (let at = 0; at < count; at++) this.#answer({ id: id + at, failure })
+      return undefined
+    }
   }
 
   #publishEach(
     topic: BrokerTopic,
     records: readonly Outgoing<Uint8Array>[],
-    { id = 0, confirm, timeoutMs }: z.infer<typeof publishHead>,
+    { id = 0, confirm, timeoutMs }: Head,
     bytes: number,
   ): void {
     topic.publishEach?.(
@@ -157,7 +168,7 @@ class PublishSession {
   async #publishOne(
     topic: BrokerTopic,
     record: Outgoing<Uint8Array>,
-    { id, confirm, timeoutMs, admitted }: z.infer<typeof publishHead> & { admitted: Promise<void> | undefined },
+    { id, confirm, timeoutMs, admitted }: Head & { admitted: Promise<void> | undefined },
     bytes: number,
   ) {
     const { value, ...rest } = record
