@@ -52,14 +52,19 @@ export class Failover {
 
   readonly #check = singleFlight(async (): Promise<void> => {
     const endpoint = this.#current
-    if ((await healthOf(endpoint, probeMs)) !== 'ready') await this.onFailed(endpoint)
+    const health = await healthOf(endpoint, probeMs)
+    if (health === 'gone') await this.onFailed(endpoint)
+    // A peer that is catching up takes seconds to say so. A short probe would take it for gone, and abort its requests.
+    else if (health !== 'ready') await this.#leave(endpoint, probeMs)
   })
 
-  /** Moves to the first peer that turns out to be better off than the present one. */
-  readonly #look = singleFlight(async (): Promise<boolean> => {
-    const health = await healthOf(this.#current, lastProbeMs)
+  readonly #look = singleFlight(() => this.#leave(this.#current, lastProbeMs))
+
+  /** Probes `from` again, and moves to the first peer that turns out to be better off. */
+  async #leave(from: ApiEndpoint, timeoutMs: number): Promise<boolean> {
+    const health = await healthOf(from, timeoutMs)
     if (health === 'ready') return true
-    const others = this.#endpoints.filter(({ url }) => url !== this.#current.url)
+    const others = this.#endpoints.filter(({ url }) => url !== from.url)
     const probes = others.map(async (endpoint) => ({ endpoint, health: await healthOf(endpoint, probeMs) }))
     const firstWith = (wanted: Health) =>
       Promise.any(probes.map(async (probe) => ((await probe).health === wanted ? probe : Promise.reject())))
@@ -67,9 +72,10 @@ export class Failover {
     const better = await firstWith('ready')
       .catch(() => (health === 'alone' ? undefined : firstWith('alone')))
       .catch(() => undefined)
+    if (from !== this.#current) return true
     if (better !== undefined) this.#moveTo(better.endpoint, health === 'unready' ? limits.drainMs : 0)
     return better !== undefined || health === 'alone'
-  })
+  }
 
   #moveTo(endpoint: ApiEndpoint, graceMs: number): void {
     const left = this.#left

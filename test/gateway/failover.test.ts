@@ -1,6 +1,7 @@
 /** A client with several addresses outlives its peer. */
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { connectPeer, startGateway } from '../../node/index.ts'
 import { codeOf, meshOf, valuesOf } from '../helper/mesh.ts'
@@ -119,6 +120,19 @@ test(
     assert.is(await codeOf(client.queue('jobs').send(2)), 'ApiFailed')
     assert.is(await codeOf(client.commit({ send: [{ queue: 'jobs', value: 3 }] })), 'ApiFailed')
     assert.is(await codeOf(connectPeer({ ...login, token: login.token.slice(1) })), 'InvalidOption')
+  },
+  slow,
+)
+
+test(
+  'a commit ends on a peer that the client leaves because it is catching up',
+  async ({ use }) => {
+    const { peers, client } = await clusterOf(use)
+    const commit = peers[0].commit.bind(peers[0])
+    peers[0].commit = (work) => until(() => client.id !== peers[0].id, 60_000).then(() => commit(work))
+    peers[0].isCaughtUp = (waitMs) => sleep(waitMs, false)
+    await client.commit({ send: [{ queue: 'jobs', value: 1 }] })
+    assert.is((await client.queue('jobs').stats()).records, 1)
   },
   slow,
 )
