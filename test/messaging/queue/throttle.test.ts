@@ -70,6 +70,24 @@ for (const rule of ['maxRate', 'maxRatePerTenant'])
     slow,
   )
 
+for (const rule of ['maxRate', 'maxRatePerTenant'])
+  test(`${rule} holds although a slow commit has delayed a period's deliveries`, async () => {
+    // One of the peers leads the queue, and then the pause of the others delays its commit.
+    for (const place of [0, 1, 2])
+      await simulate({ peers: 3 }, async (world) => {
+        await sendAll(world.peers[0].queue('jobs', { [rule]: 5 }), 'a', 25)
+        const others = world.peers.toSpliced(place, 1)
+        const runs = workEverywhere({ peers: [world.peers[place]] }, 10)
+        await world.until(() => runs.length === 10)
+        await world.sleep(runs.at(-1).from + 900 - Date.now())
+        for (const other of others) await other.pause()
+        await world.sleep(600)
+        for (const other of others) await other.resume()
+        await world.until(() => runs.length === 25)
+        assert.is(mostWithin(runs, 950), 5)
+      })
+  })
+
 for (const restarts of [false, true])
   test(`${restarts ? 'a new' : 'the'} leader keeps the rate although its clock has jumped`, () =>
     simulate({ peers: 1 }, async (world) => {

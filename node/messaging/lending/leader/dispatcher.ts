@@ -334,7 +334,7 @@ export class Dispatcher {
     pull.bytes += state.index.bytesOf(offset)
     if (pull.consumer !== undefined) pull.consumer.turn = this.nextTurn()
     if (pull.consumer?.room) pull.consumer.room--
-    this.#leader.throttle.onLent(offset)
+    this.#leader.throttle.onLent(offset, pull)
     return true
   }
 
@@ -346,10 +346,11 @@ export class Dispatcher {
     if (consumer !== undefined) consumer.roomUntil = this.#leader.steadyNow + limits.queueImmediateMs
     if (offsets.length > 0) this.bundler.onDelivered()
     else if (request.seat === undefined) setRecent(this.#emptyPolls, holder, true, limits.queueEmptyPollsMax)
-    result.resolve(offsets.length === 0 ? { ...none, isReady } : this.#deliver(holder, number, offsets))
+    result.resolve(offsets.length === 0 ? { ...none, isReady } : this.#deliver(holder, number, offsets, pull))
   }
 
-  async #deliver(holder: Holder, number: number, offsets: readonly number[]): Promise<Messages> {
+  /** A repeated delivery has no `pull`. */
+  async #deliver(holder: Holder, number: number, offsets: readonly number[], pull?: Pull): Promise<Messages> {
     const leader = this.#leader
     const { state, loans, reader } = leader
     const isOurs = (offset: number) => {
@@ -367,6 +368,7 @@ export class Dispatcher {
       return found.messages
     } finally {
       leader.act(() => {
+        if (pull !== undefined) leader.throttle.onAnswered(pull)
         let next = 0
         for (const offset of offsets) {
           const isPacked = packed[next] === offset

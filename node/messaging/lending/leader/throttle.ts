@@ -3,6 +3,7 @@
  * tenant. The index counts the messages in flight, and sets aside the messages of a tenant that is at its limit.
  */
 import { limits } from '../../../base/limits.ts'
+import { getOrAdd } from '../../../base/wire/maps.ts'
 import { peerOf } from '../../log/consensus/replica-id.ts'
 import { noRules, type Rules } from '../rules.ts'
 import type { QueueLeader } from './leader.ts'
@@ -19,6 +20,9 @@ export class Throttle {
   /** The deliveries of the last period are those from `#first` on. Their times are on the stopwatch. */
   #recent: { readonly at: number; readonly tenant: string | undefined }[] = []
   #first = 0
+  /** The tenants of the loans that wait for their commit, by request. */
+  readonly #unsent = new Map<object, (string | undefined)[]>()
+  #unsentCount = 0
   readonly #byTenant = new Map<string, number>()
   /**
    * The deliveries of the previous leader's last period. Only their number is stored, so all count as made at the time
@@ -65,17 +69,27 @@ export class Throttle {
     return this.room > 0 && (tenant === undefined || !this.#isAtLimit(tenant))
   }
 
-  onLent(offset: number): void {
+  onLent(offset: number, request: object): void {
     const { maxRate, maxRatePerTenant } = this.#rules
     if ((maxRate ?? maxRatePerTenant) === undefined) return
     const { state, now, logs } = this.#leader
     const tenant = state.index.tenantOf(offset)
     if ((maxRate ?? tenant) === undefined) return
-    const at = this.#stopwatch.read()
-    this.#stopwatch.watchUntil(at + this.#periodMs)
-    this.#recent.push({ at, tenant })
+    getOrAdd(this.#unsent, request, () => []).push(tenant)
+    this.#unsentCount++
     if (tenant !== undefined) this.#byTenant.set(tenant, (this.#byTenant.get(tenant) ?? 0) + 1)
     state.learn({ rated: { at: now, by: peerOf(logs.me), count: this.#count } })
+  }
+
+  /** A delivery's period begins only now. Otherwise a slow commit would push it into the next period's deliveries. */
+  onAnswered(request: object): void {
+    const tenants = this.#unsent.get(request)
+    if (tenants === undefined) return
+    this.#unsent.delete(request)
+    this.#unsentCount -= tenants.length
+    const at = this.#stopwatch.read()
+    this.#stopwatch.watchUntil(at + this.#periodMs)
+    for (const tenant of tenants) this.#recent.push({ at, tenant })
   }
 
   pause(ms: number): void {
@@ -110,7 +124,7 @@ export class Throttle {
   }
 
   get #count(): number {
-    return this.#recent.length - this.#first + (this.#inherited?.count ?? 0)
+    return this.#unsentCount + this.#recent.length - this.#first + (this.#inherited?.count ?? 0)
   }
 
   #isAtLimit(tenant: string): boolean {
