@@ -36,6 +36,8 @@ export const linkLimits = {
   meshLinkSchemaBytesMax: 8 * MiB,
   /** The stored place of a removed flow. A flow with a larger place, or beyond `meshLinkFlowsMax`, starts anew. */
   meshLinkBookmarkBytesMax: 64 * KiB,
+  /** How often a record keeps its birth on the way from a hub to a site. After that, two paths store it twice. */
+  meshLinkDescentsMax: 8,
   /** The hubs of a site. More fail with `InvalidOption`. */
   meshLinkHubsMax: 16,
   /** The addresses of a hub that a site is told. */

@@ -131,6 +131,8 @@ export const senderHeader = 'grapevine-sqs-sender'
 export const linkHeaders = {
   /** The meshes that a message has left, after a hash of the queue, topic, log or subject that it travels in. */
   via: 'grapevine-via',
+  /** On a record of a log: where a link first read it. See `forward/birth.ts`. */
+  birth: 'grapevine-birth',
   /** On a message of a subject: the ids of the bound logs that a link has already stored it in. */
   storedIn: 'grapevine-stored-in',
 } as const

@@ -4,6 +4,7 @@
  */
 import { hash } from 'node:crypto'
 import { optionError } from '../../base/errors.ts'
+import { limits } from '../../base/limits.ts'
 import {
   linkHeaders,
   ownPrefix,
@@ -15,6 +16,7 @@ import {
 import { packContent, unpackContent } from '../../base/message/overflow.ts'
 import type { Headers } from '../../base/types.ts'
 import { subjectHeaders } from '../../base/wire/subject.ts'
+import { type Birth, secretAfter } from '../../messaging/forward/birth.ts'
 import type { Parcel } from '../../messaging/forward/parcel.ts'
 import type { Channel, FlowKind } from './flows.ts'
 
@@ -46,6 +48,7 @@ export class Crossing {
   /** Consecutive messages often share their headers. */
   #last: { given: Headers; place: string; result: Headers | undefined } | undefined
   #fitting: Headers | undefined
+  #descent: { given: string; hashed: string } | undefined
 
   constructor(border: Border, channel: Channel) {
     this.#border = border
@@ -59,11 +62,23 @@ export class Crossing {
       // The destination applies its own retention period.
       if (retainedIn(given) !== undefined && retainedIn(given)?.ownMs === undefined) delete own[expires]
       if (this.#channel.kind !== 'log') delete own[notBefore]
+      // A copy of the header, as in a dead letter, would give the secret away.
+      delete own[linkHeaders.birth]
       if (path.length > 0) own[linkHeaders.via] = [place, ...path].join(' ')
       return own
     })
     const { origin, position, value, key, time, partition, exact } = parcel
-    return headers && { origin, position, value, key, headers, time, partition, exact }
+    const birth = this.#channel.kind === 'log' && parcel.birth ? this.#passedOn(parcel.birth) : undefined
+    return headers && { origin, position, value, key, headers, time, partition, exact, birth }
+  }
+
+  /** A site must not learn the secret, or it could make its hub skip the records of other sites. */
+  #passedOn(birth: Birth): Birth | undefined {
+    const { secret, descents } = birth
+    if (!this.#border.isHub) return birth
+    if (descents >= limits.meshLinkDescentsMax) return undefined
+    if (this.#descent?.given !== secret) this.#descent = { given: secret, hashed: secretAfter(secret) }
+    return { ...birth, secret: this.#descent.hashed, descents: descents + 1 }
   }
 
   /** Like `outgoing`. */
@@ -78,7 +93,7 @@ export class Crossing {
       return Object.assign(own, { [stampHeaders.link]: link, [linkHeaders.via]: [place, ...path, otherMesh].join(' ') })
     })
     if (headers === undefined) return undefined
-    const { origin, position, key, time, partition, exact } = given
+    const { origin, position, key, time, partition, exact, birth } = given
     if (kind !== 'log') {
       const whole = { value: content.value, headers }
       const packed = headers === this.#fitting ? whole : packContent(whole)
@@ -89,7 +104,7 @@ export class Crossing {
     const kept = exact?.headers.length
       ? { ...exact, headers: exact.headers.filter(([name]) => isFree(bytesOf(name))) }
       : exact
-    return { origin, position, key, time, partition, exact: kept, value: given.value, headers }
+    return { origin, position, key, time, partition, exact: kept, value: given.value, headers, birth }
   }
 
   /**

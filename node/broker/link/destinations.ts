@@ -5,6 +5,7 @@ import type { TopicName } from '../../base/types.ts'
 import { recordSize } from '../../base/wire/body.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { isSubjectName, subjectHeaders } from '../../base/wire/subject.ts'
+import type { Trail } from '../../messaging/forward/born-positions.ts'
 import { preparing, refusals, type Store, sending } from '../../messaging/forward/destination.ts'
 import { FlowBlocked, type Outcome } from '../../messaging/forward/forwarder.ts'
 import type { Parcel } from '../../messaging/forward/parcel.ts'
@@ -19,7 +20,6 @@ import { retainedOrigin } from '../forward/subject-source.ts'
 import { isEcho, needlessEchoes } from './echoes.ts'
 import { filterCovers } from './flows.ts'
 import { type Layout, layOutLog, layOutTopic } from './layout.ts'
-import type { Paths } from './paths.ts'
 import { create, type End, storedOf } from './sources.ts'
 
 export interface LinkParts extends ForwardParts {
@@ -31,7 +31,8 @@ interface Entrance extends End {
   /** The id of this cluster. */
   readonly mesh: string
   readonly layout: Layout | undefined
-  readonly paths: Paths
+  readonly isHub: boolean
+  readonly trail: Trail
 }
 
 const depositorOf = ({ link, channel }: End) => `link/${link}/${channel.kind}`
@@ -50,8 +51,8 @@ export async function store(parts: LinkParts, end: Entrance, parcels: readonly P
     case 'log': {
       if (end.layout !== undefined) await layOutLog(parts, await logs.naming.lookUp(name), end.layout)
       const log = await logs.naming.lookUp(name)
-      await end.paths.admit(log, parcels)
-      return logs.deposits.inLog(log, { name: depositorOf(end), isOrdered: true })(parcels)
+      const path = { name: depositorOf(end), isFromHub: !end.isHub, partitions: log.partitions }
+      return logs.deposits.inLog(log, { name: path.name, isOrdered: true, path }, end.trail)(parcels)
     }
     case 'topic': {
       if (end.layout !== undefined) await layOutTopic(parts, name, end.layout)

@@ -2,6 +2,7 @@
 import { Wakeup } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import { WireError } from '../../base/wire/error.ts'
+import { Trail } from '../../messaging/forward/born-positions.ts'
 import { inOrder, preparing } from '../../messaging/forward/destination.ts'
 import { type Destination, FlowBlocked, type Outcome } from '../../messaging/forward/forwarder.ts'
 import { decodeParcels, sizeOf } from '../../messaging/forward/parcel.ts'
@@ -11,7 +12,6 @@ import { type Channel, channelsOf } from './flows.ts'
 import { expanded, type Frame, type FrameOf } from './frames.ts'
 import type { Layout } from './layout.ts'
 import type { Outbound, Passage } from './outbound.ts'
-import { Paths } from './paths.ts'
 import { SchemaReceiver } from './schemas.ts'
 
 interface Run {
@@ -84,9 +84,9 @@ export class Inbound {
   }
 
   #destinationOf(first: Channel, layout: Layout | undefined): Destination {
-    const { parts, link, namespace, connection, mesh } = this.#passage
+    const { parts, link, namespace, connection, mesh, isHub } = this.#passage
     const schemas = new SchemaReceiver(parts, { link, namespace, channel: first })
-    const paths = new Paths(parts, { link, namespace, channel: first })
+    const trail = new Trail()
     return inOrder(parts.steady, async (parcels) => {
       await parts.view.fresh()
       const channel = this.#channels.get(first.id)
@@ -95,7 +95,7 @@ export class Inbound {
       const [crossing, now] = [new Crossing(this.#passage, channel), parts.clock.now()]
       return preparing(
         (parcel) => crossing.incoming(parcel, now),
-        (kept) => store(parts, { link, namespace, channel, mesh, layout, paths }, kept),
+        (kept) => store(parts, { link, namespace, channel, mesh, isHub, layout, trail }, kept),
       )(renumbered)
     })
   }

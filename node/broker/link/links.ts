@@ -4,7 +4,7 @@
  *
  * - `hub.ts` admits sites and `site.ts` dials. Both use `connection.ts`, which speaks `frames.ts`.
  * - `outbound.ts` forwards from `sources.ts`, and `inbound.ts` stores in `destinations.ts`. `crossing.ts` lies between.
- * - `schemas.ts` and `layout.ts` carry what messages mean, `paths.ts` guards logs, and `echoes.ts` retained values.
+ * - `schemas.ts` and `layout.ts` carry what messages mean, and `echoes.ts` lets retained values converge.
  * - `entries.ts` has the settings in the registry, and `summary.ts` reports.
  */
 import { z } from 'zod'

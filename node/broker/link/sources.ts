@@ -3,7 +3,7 @@
 import { waitAtMost } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { ownPrefix, sendHeaders } from '../../base/message/headers.ts'
+import { linkHeaders, ownPrefix, sendHeaders } from '../../base/message/headers.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { ClusterInventory, TopicName } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
@@ -229,7 +229,7 @@ function subjectCursorOf(end: End, wanted: () => readonly string[]): SubjectCurs
   }
 }
 
-/** Grapevine's own headers travel as text, and all other parts of a Kafka record as bytes. */
+/** Grapevine's own headers travel as text, and all other parts of a Kafka record as bytes. A birth travels apart. */
 function contentOf(record: LogSourceRecord): Content {
   const { value, exact, partition } = record
   const time = Math.max(-1, Math.floor(record.time))
@@ -238,7 +238,11 @@ function contentOf(record: LogSourceRecord): Content {
   const all = exact.headers.map(([name, text]): [string, string | null] => [textOf(name) as string, textOf(text)])
   const hasOwn = all.some(([name]) => name.startsWith(ownPrefix))
   const own = hasOwn ? Object.entries(record.headers).filter(([name]) => name.startsWith(ownPrefix)) : []
-  const kept = { key: textOf(exact.key), isNull: exact.value === null, headers: all }
+  const kept = {
+    key: textOf(exact.key),
+    isNull: exact.value === null,
+    headers: all.filter(([name]) => name !== linkHeaders.birth),
+  }
   return { value, headers: hasOwn ? Object.fromEntries(own) : noHeaders, time, partition, exact: kept }
 }
 

@@ -4,6 +4,7 @@
  */
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
+import { linkHeaders } from '../../base/message/headers.ts'
 import type { TopicName } from '../../base/types.ts'
 import { encodeBlock } from '../../base/wire/block.ts'
 import type { BlockRecord } from '../../base/wire/block-record.ts'
@@ -18,6 +19,8 @@ import type { Append, LeaderCall, Replica } from '../log/contract.ts'
 import type { LogHooks } from '../log/hooks.ts'
 import { keyBytesOf } from '../log/state/block-part.ts'
 import { isRemoval } from '../topic/compaction-scan.ts'
+import { headerOf } from './birth.ts'
+import { BornPositions, type Path, type Trail } from './born-positions.ts'
 import { preparing, type Store } from './destination.ts'
 import type { Outcome } from './forwarder.ts'
 import { batchesOf, decodeParcels, encodeParcels, type Parcel, sizeOf } from './parcel.ts'
@@ -28,6 +31,8 @@ export interface Depositor {
   readonly name: string
   /** Whether the source sends the messages of each origin in order. */
   readonly isOrdered: boolean
+  /** Set if other flows may bring the same records. */
+  readonly path?: Path | undefined
 }
 
 /** A leader on another peer gets the parcels as `data`. */
@@ -39,6 +44,7 @@ const depositCall: LeaderCall<
 }
 
 const registerPrefix = 'forwarded/'
+const birthHeader = Buffer.from(linkHeaders.birth)
 const closures: Readonly<Record<string, string>> = { terminated: 'is terminated', disk: 'is low on disk space' }
 
 type Context = LogContext & { readonly queues: LogQueues; readonly hooks: Pick<LogHooks, 'append'> }
@@ -65,19 +71,20 @@ export class Deposits {
   }
 
   /** A key chooses its partition. A record without a key keeps the number of its partition, as far as that exists. */
-  inLog(entry: LogEntry, depositor: Depositor): Store {
+  inLog(entry: LogEntry, depositor: Depositor, trail?: Trail): Store {
     const { id, name, partitions } = entry
-    const partitionOf = ({ key, exact, partition = 0 }: Parcel) => {
+    const partitionOf = ({ key, exact, birth, partition = 0 }: Parcel) => {
       const bytes = exact === undefined ? key : exact.key === null ? undefined : Buffer.from(exact.key, 'latin1')
-      return bytes === undefined ? partition % partitions : partitionOfKey(bytes, entry)
+      return bytes === undefined ? (birth?.partition ?? partition) % partitions : partitionOfKey(bytes, entry)
     }
     let last: [origin: string | undefined, named: string] = [undefined, '']
     const check = (parcel: Parcel) => {
       requireBlockSize(parcel)
       // When the log grows, a key moves to a partition that may have later positions of other keys.
       if (last[0] !== parcel.origin) last = [parcel.origin, `${parcel.origin}/${partitions}`]
-      const { position, value, key, headers, time, partition, exact } = parcel
-      const named = { origin: last[1], position, value, key, headers, time, partition, exact }
+      const { position, value, key, headers, time, partition, exact, birth } = parcel
+      const since = birth && trail?.startOf(birth)
+      const named = { origin: last[1], position, value, key, headers, time, partition, exact, birth, since }
       return this.#isTombstone(entry, parcel) ? named : this.#checked(name, named)
     }
     return preparing(check, async (parcels) => {
@@ -117,7 +124,7 @@ export class Deposits {
     return { count: stored }
   }
 
-  async #answer(replica: Replica, { name, isOrdered }: Depositor, parcels: readonly Parcel[]) {
+  async #answer(replica: Replica, { name, isOrdered, path }: Depositor, parcels: readonly Parcel[]) {
     const { queues, hooks, entries, me } = this.#logs
     const isQueue = queues.catalog.byTopic.has(replica.topic)
     const leader = isQueue ? queues.leaderOf(replica) : undefined
@@ -128,12 +135,16 @@ export class Deposits {
 
     const register = registerPrefix + name
     const positions = new Positions(replica.registers.get(register)?.value)
-    const fresh = parcels.filter((parcel) => !positions.has(parcel))
+    const born = path && new BornPositions(replica.registers, path)
+    const fresh = parcels.filter((parcel) => !positions.has(parcel) && !(parcel.birth && born?.has(parcel.birth)))
     let [taken, closure]: [number, string | undefined] = [0, undefined]
     const onTaken = (count: number) => {
       taken = isQueue ? count : fresh.length
-      for (const parcel of fresh.slice(0, taken)) positions.add(parcel, isOrdered)
-      return new Map([[register, positions.encode()]])
+      for (const parcel of fresh.slice(0, taken)) {
+        positions.add(parcel, isOrdered)
+        if (parcel.birth !== undefined) born?.add(parcel.birth, parcel.since ?? parcel.birth.from)
+      }
+      return new Map([[register, positions.encode()], ...(born?.changes() ?? [])])
     }
     if (fresh.length > 0) {
       const records = isQueue ? fresh : [{ value: this.#blockOf(entry, fresh) }]
@@ -169,13 +180,16 @@ export class Deposits {
     const encode = (headers: Parcel['headers']) =>
       Object.entries(headers).map(([name, text]) => [Buffer.from(name), Buffer.from(text)] as const)
     const records = parcels.map((parcel, offset): BlockRecord => {
-      const { key, value, headers, exact, time = now } = parcel
-      const own = getOrAdd(encoded, headers, () => encode(headers))
+      const { key, headers, exact, birth, time = now } = parcel
+      const value = this.#isTombstone(entry, parcel) ? null : parcel.value
+      const shared = getOrAdd(encoded, headers, () => encode(headers))
+      const born = birth && Buffer.from(headerOf(birth, { logId: entry.id, time, value }))
+      const own = born === undefined ? shared : [...shared, [birthHeader, born] as const]
       return {
         offset,
         time,
         key: exact === undefined ? (key === undefined ? null : keyBytesOf(key)) : bytesOf(exact.key),
-        value: this.#isTombstone(entry, parcel) ? null : value,
+        value,
         headers: exact?.headers.length
           ? [...exact.headers.map(([name, text]) => [Buffer.from(name, 'latin1'), bytesOf(text)] as const), ...own]
           : own,

@@ -1,7 +1,9 @@
 /** Takes the records of a log as a member of a consumer group, which divides the partitions and keeps the progress. */
+import { linkHeaders } from '../../base/message/headers.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
 import type { PublicLogGroup } from '../log-group/group.ts'
 import type { DeliveredLogRecord } from '../log-group/record.ts'
+import { type Birth, Births, birthIn } from './birth.ts'
 import { FlowBlocked, type Source } from './forwarder.ts'
 import type { Origins } from './origins.ts'
 import type { Content, Parcel } from './parcel.ts'
@@ -23,6 +25,15 @@ export interface LogSourceOptions {
 export function openLogSource({ id, group, origins, contentOf }: LogSourceOptions): Source<Taken> {
   const consumer = group.forward()
   const held = new Set<LogSourceRecord>()
+  const births = new Births()
+  const birthOf = (record: LogSourceRecord, stretch: string): Birth => {
+    const { exact, time, value, partition, offset, seek } = record
+    // A link stores its copies in blocks.
+    const header = exact?.headers.length ? record.headers[linkHeaders.birth] : undefined
+    const kept = header === undefined ? undefined : birthIn(header, { logId: id, time, value })
+    const birth = kept ?? births.next(stretch, partition, offset)
+    return seek ? { ...birth, isSought: true } : birth
+  }
   const settled = ({ record }: Taken) => {
     held.delete(record)
     return record
@@ -49,10 +60,12 @@ export function openLogSource({ id, group, origins, contentOf }: LogSourceOption
       const named = await originsOf(taken)
       return taken.map((record) => {
         const { partition, offset, seek, redriven } = record
+        const stretch = `${named.get(partition)?.(offset)}`
         // A seek and a redrive ask for a record again, so the destination must not know it.
-        const origin = `${named.get(partition)?.(offset)}.${seek}${redriven === undefined ? '' : '.redriven'}`
+        const origin = `${stretch}.${seek}${redriven === undefined ? '' : '.redriven'}`
         const { value, key, headers, time, partition: to, exact } = contentOf(record)
-        return { origin, position: redriven ?? offset, value, key, headers, time, partition: to, exact, record }
+        const birth = redriven === undefined ? birthOf(record, stretch) : undefined
+        return { origin, position: redriven ?? offset, value, key, headers, time, partition: to, exact, birth, record }
       })
     },
     ack: (parcels) => Promise.all(parcels.map((parcel) => settled(parcel).ack())),

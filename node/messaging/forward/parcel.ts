@@ -4,6 +4,7 @@ import type { Headers } from '../../base/types.ts'
 import { buffer } from '../../base/wire/bytes.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { countedJsonOf } from '../../base/wire/json.ts'
+import { type Birth, isBirth } from './birth.ts'
 
 export interface Content {
   readonly value: Uint8Array
@@ -21,6 +22,9 @@ export interface Parcel extends Content {
   readonly position: number
   /** Set only on a link. `broker/link/schemas.ts` writes and checks it. */
   readonly schemas?: unknown
+  /** Set only for a record of a log. The receiver adds `since`. See `born-positions.ts`. */
+  readonly birth?: Birth | undefined
+  readonly since?: number | undefined
 }
 
 /** The parts of a Kafka record that text cannot hold. Each character stands for one byte. */
@@ -41,6 +45,8 @@ interface Description {
   r?: number
   x?: Exact
   s?: unknown
+  b?: Birth
+  f?: number
 }
 
 const originCharsMax = 200
@@ -48,7 +54,7 @@ const isFrom = (least: number, value: unknown) => Number.isSafeInteger(value) &&
 
 /** A schema would take a fifth of the receiver's time. */
 function isDescription(given: unknown): given is Description {
-  const { o, p, n, h, k, t, r, x } = Object(given)
+  const { o, p, n, h, k, t, r, x, b, f } = Object(given)
   return (
     (o === 0 || (typeof o === 'string' && o.length <= originCharsMax)) &&
     isFrom(0, p) &&
@@ -57,7 +63,9 @@ function isDescription(given: unknown): given is Description {
     (k === undefined || typeof k === 'string') &&
     (t === undefined || isFrom(-1, t)) &&
     (r === undefined || isFrom(0, r)) &&
-    (x === undefined || isExact(x))
+    (x === undefined || isExact(x)) &&
+    (b === undefined || isBirth(b)) &&
+    (f === undefined || isFrom(0, f))
   )
 }
 
@@ -77,11 +85,24 @@ function isExact(given: unknown): boolean {
 
 /** Returns the length of a JSON array with four bytes, that array, and then the values. */
 export function encodeParcels(parcels: readonly Parcel[]): Buffer {
-  const described = parcels.map(({ origin, position, value, headers, key, time, partition, exact, schemas }, at) => {
+  const described = parcels.map((parcel, at) => {
+    const { origin, position, value, headers, key, time, partition, exact, schemas, birth, since } = parcel
     const previous = parcels[at - 1]
     const o = origin === previous?.origin ? 0 : origin
     const h = headers === previous?.headers ? 0 : headers
-    return { o, p: position, n: value.length, h, k: key, t: time, r: partition, x: exact, s: schemas }
+    return {
+      o,
+      p: position,
+      n: value.length,
+      h,
+      k: key,
+      t: time,
+      r: partition,
+      x: exact,
+      s: schemas,
+      b: birth,
+      f: since,
+    }
   })
   const [length, json] = [Buffer.alloc(4), Buffer.from(JSON.stringify(described))]
   length.writeUInt32BE(json.length)
@@ -95,12 +116,12 @@ export function decodeParcels(bytes: Uint8Array): Parcel[] {
   const isList = Array.isArray(described) && described.length > 0 && described.length <= limits.forwardWindowMax
   if (!isList || !described.every(isDescription)) throw new WireError('the messages of a batch are malformed')
   let [origin, headers] = ['', {} as Headers]
-  const parcels = described.map(({ o, p, n, h, k, t, r, x, s }) => {
+  const parcels = described.map(({ o, p, n, h, k, t, r, x, s, b: birth, f: since }) => {
     origin = o || origin
     headers = h || headers
     end += n
     const value = bytes.subarray(end - n, end)
-    return { origin, position: p, value, headers, key: k, time: t, partition: r, exact: x, schemas: s }
+    return { origin, position: p, value, headers, key: k, time: t, partition: r, exact: x, schemas: s, birth, since }
   })
   if (end !== bytes.length) throw new WireError('the values of a batch have another size than it says')
   // Shared headers are sent once, and stored with each message.

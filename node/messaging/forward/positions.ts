@@ -44,9 +44,13 @@ export class Positions {
   }
 
   /** With `isOrdered`, the source sends each origin in order, so no earlier position is still to come. */
-  add({ origin, position }: Place, isOrdered: boolean): void {
+  add(place: Place, isOrdered: boolean): void {
+    this.addFrom(isOrdered ? 0 : place.position, place)
+  }
+
+  addFrom(from: number, { origin, position }: Place): void {
     const ranges = this.#rangesOf(origin)
-    const added = { from: isOrdered ? 0 : position, to: position + 1, age: 0 }
+    const added = { from, to: position + 1, age: 0 }
     const first = indexOf(ranges, added.from)
     let end = first
     for (let range = ranges[end]; range !== undefined && range.from <= added.to; range = ranges[++end]) {
@@ -57,10 +61,10 @@ export class Positions {
   }
 
   /** Leaves out the ranges that have not grown for longest. Forgetting a range can cause a duplicate, but no loss. */
-  encode(): Uint8Array {
+  encode(rangesMax: number = limits.forwardRangesMax): Uint8Array {
     const all = [...this.#ranges.values()].flat().sort((a, b) => a.age - b.age)
     const isKept = ({ age }: Range, at: number) => at < limits.forwardRangesMin || age < recentBatches
-    const kept = new Set(all.filter(isKept).slice(0, limits.forwardRangesMax))
+    const kept = new Set(all.filter(isKept).slice(0, rangesMax))
     const out = writer()
     for (const [print, own] of this.#ranges) {
       const ranges = own.filter((range) => kept.has(range))

@@ -208,31 +208,6 @@ test("what a stream's retention has removed is counted", () =>
     assert.equal(valuesOf(await drain(site, 'history')), [7])
   }))
 
-test('a second path into a log waits and says why, until the first path ends', () =>
-  linked({}, async (world, [office], [shop]) => {
-    const flows = { out: ['log:payments'] }
-    const hubs = {}
-    for (const name of ['north', 'south']) {
-      hubs[name] = await world.addPeer({ cluster: name, isHub: true })
-      await link(world, office, hubs[name], flows, name)
-      await link(world, hubs[name], shop, flows, `shop-${name}`)
-    }
-    await office.log('payments').appendMany(numbers(10).map((value) => ({ value })))
-    await world.until(async () => (await recordsOf(shop, 'payments')).length > 0)
-    await shop.crash('power')
-    await shop.restart()
-    await world.sleep(30_000)
-    const records = await recordsOf(shop, 'payments')
-    assert.equal(valuesOf(records), numbers(10))
-    const first = records[0].headers['x-link']
-    const second = first === 'shop-north' ? 'south' : 'north'
-    const [{ backlog, problem }] = (await summaryOf(hubs[second], `shop-${second}`)).flows
-    assert.equal([backlog, problem.split(':')[0]], [10, `link ${first} already brings these records`])
-    await shop.links.delete(first)
-    await office.log('payments').append(10)
-    await world.until(async () => valuesOf(await recordsOf(shop, 'payments')).includes(10))
-  }))
-
 test("a new log or topic gets its source's partitions, retention and compaction", () =>
   linked({ hubs: 3 }, async (world, hubs, [site]) => {
     const [hub] = hubs

@@ -1,0 +1,73 @@
+/**
+ * A record's birth says where a link first read it. Every copy in a log keeps the birth in a header, so a log that gets
+ * the record by two paths can store it once. `born-positions.ts` does that. See docs/internals/links.md, "Births".
+ */
+import { hash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
+import { limits } from '../../base/limits.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
+
+export interface Birth {
+  /** Stands for the record's first origin. Only the clusters that get the origin's records know it. */
+  readonly secret: string
+  /** How often the record has passed from a hub to a site. Each time, the secret was hashed. */
+  readonly descents: number
+  readonly partition: number
+  /** The origin has no other record from `from` up to `position`. */
+  readonly from: number
+  readonly position: number
+  /** Whether the sender's group was moved by a seek. A copy does not keep this. */
+  readonly isSought?: boolean | undefined
+}
+
+/** The parts of a copy that its birth is valid for. */
+export interface Copy {
+  readonly logId: string
+  readonly time: number
+  readonly value: Uint8Array | null
+}
+
+const headerShape = /^(\S+) (\d+) (\d+) (\d+) (\d+) (\w+)$/
+
+export function secretAfter(text: string): string {
+  return hash('sha256', text, 'base64url').slice(0, 16)
+}
+
+/** An application may append a new record with the headers of an old one, and the new record is no duplicate. */
+function sealOf({ logId, time, value }: Copy): string {
+  return crc32(`${logId} ${time}`, value?.length ? crc32(value) : 0).toString(36)
+}
+
+export function headerOf({ secret, descents, partition, from, position }: Birth, copy: Copy): string {
+  return `${secret} ${descents} ${partition} ${from} ${position} ${sealOf(copy)}`
+}
+
+/** Returns undefined unless the header was written for this copy. */
+export function birthIn(header: string | undefined, copy: Copy): Birth | undefined {
+  const [, secret, descents, partition, from, position, seal] = headerShape.exec(header ?? '') ?? []
+  if (secret === undefined || seal !== sealOf(copy)) return undefined
+  const numbers = { descents: Number(descents), partition: Number(partition) }
+  const birth = { secret, ...numbers, from: Number(from), position: Number(position) }
+  return isBirth(birth) ? birth : undefined
+}
+
+export function isBirth(given: unknown): given is Birth {
+  const { secret, descents, partition, from, position } = Object(given)
+  const areCounts = [descents, partition, from, position].every((each) => Number.isSafeInteger(each) && each >= 0)
+  const isSecret = typeof secret === 'string' && /^[\w-]{16}$/.test(secret)
+  return isSecret && areCounts && descents <= limits.meshLinkDescentsMax && from <= position
+}
+
+/** Gives births to the records of a log that have none, in one run of a source. */
+export class Births {
+  readonly #origins = new Map<string, { readonly secret: string; next: number }>()
+
+  /** Call this in the order of the origin's records. */
+  next(origin: string, partition: number, position: number): Birth {
+    if (this.#origins.size > limits.forwardRangesMax) this.#origins.clear()
+    const known = getOrAdd(this.#origins, origin, () => ({ secret: secretAfter(origin), next: position }))
+    const from = Math.min(known.next, position)
+    known.next = position + 1
+    return { secret: known.secret, descents: 0, partition, from, position }
+  }
+}
