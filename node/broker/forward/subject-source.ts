@@ -1,4 +1,4 @@
-/** Takes the messages of subjects through a session that never expires. */
+/** Takes the messages of subjects through a durable session. */
 import { Wakeup } from '../../base/async.ts'
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
@@ -19,6 +19,8 @@ export interface SubjectCursor {
   readonly retainedFor: 'none' | 'new' | 'all'
   /** Returns the filters that the session must have now, given those that it has. */
   filters(had: readonly string[]): readonly SubjectFilter[]
+  /** Returns how long the session must outlive its owner now. Default: for ever. */
+  expiresMs?(): number
 }
 
 /** Begins the origin of a retained value that a new filter gets. Such values come in no order. */
@@ -58,6 +60,13 @@ export async function forgetSubjects({ subjects }: ForwardParts, namespace: stri
   await (await subjects.space(namespace).sessions()).delete(namespace, key)
 }
 
+/** Like `forgetSubjects`, but only for a session that would expire. */
+export async function forgetExpiring(parts: ForwardParts, namespace: string, key: string): Promise<void> {
+  const { table } = await parts.subjects.space(namespace).sessions()
+  await table.barrier.pass()
+  if (typeof table.rows.get(key)?.session?.expiresMs === 'number') await forgetSubjects(parts, namespace, key)
+}
+
 async function claim(parts: ForwardParts, cursor: SubjectCursor, sink: SubjectSink, onLost: () => void) {
   const { subjects } = parts.enter(cursor.namespace)
   const options = { resumes: true, takesOver: true, expiresMs: Number.POSITIVE_INFINITY, onLost }
@@ -68,6 +77,7 @@ async function claim(parts: ForwardParts, cursor: SubjectCursor, sink: SubjectSi
     const add = await subjects.prepareFilters(reading, cursor.retainedFor !== 'none')
     // The previous owner may have added a filter, which must not be taken for an obsolete one.
     await parts.view.lookUp()
+    session.expiresMs = cursor.expiresMs?.() ?? session.expiresMs
     const had = reading.filters()
     const wanted = cursor.filters(had)
     const isOwed = (text: string) =>

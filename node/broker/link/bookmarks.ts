@@ -1,9 +1,11 @@
 /**
  * Remembers how far a removed flow had come, so that it continues when it is added again. Its subscription or group
  * cannot stay, because that would hold back retention and count against quotas. A lost bookmark only repeats messages.
+ * Subjects have no retention, so their session does stay, for `limits.meshLinkParkedMs`.
  */
 import { limits } from '../../base/limits.ts'
 import type { ForwardParts } from '../forward/parts.ts'
+import { forgetExpiring } from '../forward/subject-source.ts'
 import { bookmarks, hashOf } from './entries.ts'
 import type { Channel } from './flows.ts'
 
@@ -29,5 +31,10 @@ export async function addToBookmark(parts: ForwardParts, flow: Flow, change: Boo
 }
 
 export async function forgetBookmarks(parts: ForwardParts, link: string): Promise<void> {
-  await Promise.all(namesOf(parts, link).map((name) => bookmarks.put(parts, name, undefined)))
+  const forget = async (name: string): Promise<void> => {
+    const session = bookmarks.get(parts, name)?.session
+    if (session !== undefined) await forgetExpiring(parts, session.namespace, session.key)
+    await bookmarks.put(parts, name, undefined)
+  }
+  await Promise.all(namesOf(parts, link).map(forget))
 }

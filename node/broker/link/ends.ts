@@ -3,7 +3,7 @@ import { forgetBookmarks } from './bookmarks.ts'
 import type { LinkParts } from './destinations.ts'
 import { hubTables, siteTables } from './entries.ts'
 import { channelsOf } from './flows.ts'
-import { bookmarkSource, create, type End, forgetSource, prepareSource } from './sources.ts'
+import { create, type End, forgetSource, parkSource, prepareSource } from './sources.ts'
 
 type Change = readonly [before: readonly string[], after: readonly string[]]
 
@@ -28,13 +28,7 @@ export async function changeEnds(
   const gone = ([before, after]: Change) =>
     present([[], before]).filter(({ channel }) => !channelsOf(after).has(channel.id))
   const isDeleted = (hubTables.settings.get(parts, link) ?? siteTables.login.get(parts, link)) === undefined
-  const endSource = async (end: End): Promise<void> => {
-    try {
-      if (!isDeleted) await bookmarkSource(parts, end)
-    } finally {
-      await forgetSource(parts, end)
-    }
-  }
+  const endSource = (end: End): Promise<void> => (isDeleted ? forgetSource(parts, end) : parkSource(parts, end, wanted))
   const results = await Promise.allSettled([
     ...present(sent).map((end) => prepareSource(parts, end, wanted)),
     ...present(received).map((end) => create(parts, end, 'destination')),

@@ -59,6 +59,8 @@ export const bookmarks = new Table(
     /** For each feed of a topic: the records that were sent, and how many were removed before the flow began. */
     sent: z.record(z.string(), z.object({ low: index, ranges: z.array(z.tuple([index, index])) })).optional(),
     removed: z.record(z.string(), index).optional(),
+    /** For subjects: the session that keeps the messages for a while. */
+    session: z.object({ namespace: z.string(), key: z.string() }).optional(),
   }),
 )
 

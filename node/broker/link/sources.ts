@@ -142,8 +142,20 @@ export async function openSource(
   }
 }
 
-/** Call this before `forgetSource`, if the flow may return. */
-export async function bookmarkSource(parts: ForwardParts, end: End): Promise<void> {
+/** Ends a source whose flow may return. */
+export async function parkSource(parts: ForwardParts, end: End, wanted: () => readonly string[]): Promise<void> {
+  if (end.channel.kind === 'subject') {
+    await prepareSubjects(parts, subjectCursorOf(end, wanted))
+    return addToBookmark(parts, end, { session: { namespace: end.namespace, key: sessionOf(end) } })
+  }
+  try {
+    await bookmarkSource(parts, end)
+  } finally {
+    await forgetSource(parts, end)
+  }
+}
+
+async function bookmarkSource(parts: ForwardParts, end: End): Promise<void> {
   if (end.channel.kind === 'topic') {
     const cursor = (await parts.topics.cursors(storedOf(end))).get(cursorOf(end))
     if (cursor !== undefined) await addToBookmark(parts, end, { sent: sentOf(cursor, bookmarkOf(parts, end)) })
@@ -220,7 +232,9 @@ function subjectCursorOf(end: End, wanted: () => readonly string[]): SubjectCurs
     key: sessionOf(end),
     deadLetter: storedNameOf(end.namespace, `${cursorOf(end)}.dead`) as string,
     retainedFor: 'new',
+    expiresMs: () => (wanted().length > 0 ? Number.POSITIVE_INFINITY : limits.meshLinkParkedMs),
     filters(had) {
+      if (wanted().length === 0) return had.map((filter) => ({ filter }))
       const isRelated = (old: string) => wanted().some((each) => filterCovers(old, each) || filterCovers(each, old))
       const kept = had.filter(isRelated)
       const added = wanted().filter((each) => !kept.some((old) => filterCovers(old, each)))

@@ -1,5 +1,6 @@
 /** What a link carries, and how it keeps each message through outages. */
 import * as assert from 'uvu/assert'
+import { limits } from '../../../node/base/limits.ts'
 import { FlowBlocked } from '../../../node/messaging/forward/forwarder.ts'
 import { Creation } from '../../../node/messaging/log/catalog/creation.ts'
 import { createQueue } from '../../helper/queue.ts'
@@ -296,6 +297,52 @@ test('a flow that is added again continues, and holds nothing meanwhile', () =>
     await link(world, hub, next, flows)
     await world.sleep(10_000)
     for (const all of [await next.read('out'), await recordsOf(next, 'out')]) assert.equal(valuesOf(all), [0, 1, 2])
+  }))
+
+test('a flow of subjects that is added again continues', () =>
+  linked({ hubs: 2 }, async (world, [hub], [site]) => {
+    const flows = { in: ['subject:in/#'], out: ['subject:out/#'] }
+    const seen = []
+    for (const [peer, filter] of [
+      [hub, 'in/#'],
+      [site, 'out/#'],
+    ]) {
+      const subscription = peer.subjects().subscribe(filter)
+      await subscription.ready
+      seen.push(collect(subscription))
+    }
+    const send = async (n, options) => {
+      await Promise.all([site.subjects().publish('in/a', n, options), hub.subjects().publish('out/a', n, options)])
+      await world.sleep(10_000)
+    }
+    await link(world, hub, site, flows)
+    await send(0, { retain: true })
+    await hub.links.configure('shop', { in: [], out: [] })
+    await world.sleep(5_000)
+    await send(1)
+    await world.sleep(60_000)
+    assert.equal(seen.map(valuesOf), [[0], [0]])
+    await hub.links.configure('shop', flows)
+    await send(2)
+    assert.equal(seen.map(valuesOf), [numbers(3), numbers(3)])
+  }))
+
+test('a removed flow of subjects keeps its messages only for a while, and only for its link', () =>
+  linked({ limitMs: 2 * limits.meshLinkParkedMs }, async (world, [hub]) => {
+    const sessions = async () => (await hub.subjects().subscribers()).length
+    const addAndRemove = async () => {
+      await hub.links.configure('shop', { out: ['subject:a'] })
+      await hub.links.configure('shop', { out: [] })
+      assert.is(await sessions(), 1)
+    }
+    await addAndRemove()
+    await hub.links.delete('shop')
+    assert.is(await sessions(), 0)
+    await addAndRemove()
+    await hub.crash()
+    await world.sleep(limits.meshLinkParkedMs)
+    await hub.restart()
+    await world.until(async () => (await sessions()) === 0)
   }))
 
 test('retention that overtakes the flow of a topic is counted', () =>
