@@ -100,7 +100,8 @@ export class Links implements MeshLinks {
     this.#hub = new Hub(parts, options.emit)
     const dutyOf = (link: string) =>
       members.disks.isEligible(members.me) ? (signal: AbortSignal) => this.#dial(link, signal) : undefined
-    this.#duties = new Duties(steady, () => new Map(siteTables.login.all(parts).map(([link]) => [link, dutyOf(link)])))
+    const duties = () => new Map(siteTables.login.all(parts).map(([link]) => [link, dutyOf(link)]))
+    this.#duties = new Duties(steady, duties, { isPolled: false })
     serveStates(parts, () => [...this.#hub.states(), ...Array.from(this.#sites.values(), ({ state }) => state)])
   }
 
@@ -138,6 +139,11 @@ export class Links implements MeshLinks {
     const link = nameIn(siteTables.login)
     if (link === undefined) return
     this.#sites.get(link)?.reconnect()
+    this.#duties.watch()
+  }
+
+  /** This peer may have gained or lost the right to dial. */
+  onMembersChanged(): void {
     this.#duties.watch()
   }
 

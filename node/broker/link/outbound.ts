@@ -1,5 +1,5 @@
 /** The flows that leave this cluster over one connection. Each channel has a forwarder. */
-import { Serial } from '../../base/async.ts'
+import { Serial, Wakeup } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { Compressor } from '../../base/wire/compress.ts'
@@ -34,6 +34,8 @@ interface Running {
 const batchHeadBytesMax = 4_096
 
 export class Outbound {
+  /** Wakes when a flow has work or a failure, when the flows change, and at the end. */
+  readonly activity: Wakeup = new Wakeup()
   readonly #passage: Passage
   /** Returns the flows that the registry has now, which can be newer than those of the running channels. */
   readonly #current: () => readonly string[]
@@ -52,6 +54,10 @@ export class Outbound {
     return this.#awaited.size > 0
   }
 
+  get isIdle(): boolean {
+    return this.#running.values().every(({ forwarder }) => forwarder.isIdle)
+  }
+
   problems(): ChannelReport[] {
     const all = Array.from(this.#running, ([channel, { forwarder }]) => ({ channel, problem: forwarder.problem }))
     return all.filter(({ problem }) => problem !== undefined)
@@ -65,6 +71,7 @@ export class Outbound {
       this.#running.delete(id)
     }
     for (const [id, channel] of wanted) if (!this.#running.has(id)) this.#start(channel)
+    this.activity.wake()
   }
 
   onStored({ run, number, count, refused, problem }: FrameOf<'stored'>): void {
@@ -94,6 +101,7 @@ export class Outbound {
       clock: parts.steady,
       openSource: (run) => openSource(parts, { link, namespace, channel }, wanted, run),
       openDestination: () => this.#destinationOf(channel),
+      onBusy: () => this.activity.wake(),
     })
     const stop = new AbortController()
     const ended: Promise<void> = forwarder.run(stop.signal).finally(() => this.#ending.delete(ended))

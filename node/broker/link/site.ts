@@ -182,7 +182,7 @@ export class Site {
     this.onChange()
   }
 
-  /** Tells the hub the backlogs and problems of this side, but only when they have changed. */
+  /** Tells the hub the backlogs and problems of this side, when they have changed. Idle flows are not counted. */
   async #report({ connection, outbound }: Open): Promise<void> {
     const [parts, link] = [this.#parts, this.#link]
     const ended = new AbortController()
@@ -191,6 +191,7 @@ export class Site {
     for (let waitMs: number = limits.forwardRetryMsMin; ; waitMs = limits.meshLinkReportMs) {
       await pause(parts.steady, waitMs, ended.signal)
       if (connection.isEnded) return
+      const [activity, wasIdle] = [outbound.activity.next(), outbound.isIdle]
       const sent = [...channelsOf(acceptedFlows(parts, link).in).values()]
       const backlogOf = sent.length === 0 ? undefined : backlogsIn(parts, await parts.inventory.merged.backlogs())
       const counted = await Promise.all(sent.map((channel) => backlogOf?.({ link, namespace, channel })))
@@ -199,6 +200,7 @@ export class Site {
       const text = JSON.stringify(channels)
       if (text !== told) connection.send({ type: 'report', channels })
       told = text
+      if (wasIdle && channels.every(({ backlog }) => backlog === 0)) await activity
     }
   }
 

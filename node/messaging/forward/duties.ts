@@ -9,19 +9,24 @@ export type Duty = (signal: AbortSignal) => Promise<unknown>
 export class Duties {
   readonly #clock: Clock
   readonly #list: () => ReadonlyMap<string, Duty | undefined>
+  readonly #isPolled: boolean
   readonly #running = new Map<string, { stop: AbortController; ended: Promise<unknown> }>()
   #checking: Timer | undefined
   #isClosed = false
 
-  /** `list` returns all duties of the cluster by name, with undefined for those of other peers. */
-  constructor(clock: Clock, list: () => ReadonlyMap<string, Duty | undefined>) {
+  /**
+   * `list` returns all duties of the cluster by name, with undefined for those of other peers. Without `isPolled`, the
+   * owner must call `watch` after each change of the list.
+   */
+  constructor(clock: Clock, list: () => ReadonlyMap<string, Duty | undefined>, { isPolled = true } = {}) {
+    this.#isPolled = isPolled
     this.#clock = clock
     this.#list = list
   }
 
   /** Call this when a duty may have been added. The checks end when the cluster has no duty left. */
   watch(): void {
-    if (this.#isClosed || this.#checking !== undefined || this.#list().size === 0) return
+    if (this.#isClosed || this.#checking !== undefined || this.#list().size + this.#running.size === 0) return
     this.#checking = this.#clock.every(limits.logBindingRetryMs, () => this.check())
   }
 
@@ -34,11 +39,16 @@ export class Duties {
       const stop = new AbortController()
       const ended = duty(stop.signal)
         .catch(this.#clock.tasks.reporting('forward messages', flowErrors))
-        .then(() => this.#running.delete(name))
+        .then(() => {
+          this.#running.delete(name)
+          this.watch()
+        })
       this.#running.set(name, { stop, ended })
     }
-    this.watch()
-    if (all.size > 0) return
+    if (this.#isPolled && all.size > 0) {
+      this.watch()
+      return
+    }
     this.#checking?.cancel()
     this.#checking = undefined
   }

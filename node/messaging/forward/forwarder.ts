@@ -53,6 +53,8 @@ export interface ForwarderOptions {
   /** Aborting `run` ends this attempt. A source does so when it loses the right to its messages. */
   openSource(run: AbortController): Promise<Source>
   openDestination(): Destination
+  /** Called when `isIdle` may have become false. */
+  onBusy?(): void
 }
 
 const windowMin = 16
@@ -75,6 +77,11 @@ export class Forwarder {
   get problem(): string | undefined {
     const openMs = this.#options.clock.now() - (this.#openedAt ?? Number.POSITIVE_INFINITY)
     return this.#flying.count === 0 && openMs > limits.forwardPatienceMs ? undefined : this.#problem
+  }
+
+  /** Whether the forwarder only waits for its source's next message. */
+  get isIdle(): boolean {
+    return this.#openedAt !== undefined && this.#flying.count === 0 && this.problem === undefined
   }
 
   /** Resolves when `signal` has aborted and the source is closed. */
@@ -114,6 +121,7 @@ export class Forwarder {
             this.#room.wake()
           }
           add(1)
+          this.#options.onBusy?.()
           this.#pass(parcels, source, destination, run.signal).then(
             () => add(-1),
             (error) => run.abort(error),
@@ -122,6 +130,7 @@ export class Forwarder {
       }
     } finally {
       this.#openedAt = undefined
+      this.#options.onBusy?.()
       run.abort(new FlowBlocked('the flow has stopped'))
       await source.close()
     }

@@ -42,10 +42,11 @@ export function onRegistryEntry(assembly: Assembly, entry: Entry): void {
   if (configured !== undefined) modules?.topics.patterns.watch.onTopic(configured)
 }
 
-export function onMembersChanged({ pair, topics, logs }: Modules): void {
+export function onMembersChanged({ pair, topics, logs, links }: Modules): void {
   pair.look()
   topics.recheck()
   logs.recovery.orphans.openAbandoned()
+  links.onMembersChanged()
 }
 
 /** Notes outside the registry what the peer must know even if it loses the registry. */
