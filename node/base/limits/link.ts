@@ -36,7 +36,7 @@ export const linkLimits = {
   meshLinkSchemaBytesMax: 8 * MiB,
   /** The stored place of a removed flow. A flow with a larger place, or beyond `meshLinkFlowsMax`, starts anew. */
   meshLinkBookmarkBytesMax: 64 * KiB,
-  /** How long a source keeps the messages of subjects after a link's last such flow was removed. It then starts anew. */
+  /** How long a source keeps the messages of subjects after a link's last such flow was removed. */
   meshLinkParkedMs: 3_600 * second,
   /** How often a record keeps its birth on the way from a hub to a site. After that, two paths store it twice. */
   meshLinkDescentsMax: 8,

@@ -37,6 +37,7 @@ import type { LinkParts } from './destinations.ts'
 import { changeEnds } from './ends.ts'
 import {
   agreed,
+  bookmarks,
   decodeLinkInvite,
   encodeLinkInvite,
   hashOf,
@@ -133,6 +134,7 @@ export class Links implements MeshLinks {
 
   onEntry(entry: Entry): void {
     const nameIn = (table: Pick<Table<unknown>, 'onEntry'>) => table.onEntry(this.#parts, entry)
+    bookmarks.onEntry(this.#parts, entry)
     for (const link of Object.values(hubTables).map(nameIn)) if (link !== undefined) this.#hub.onChange(link)
     if (nameIn(listeners) !== undefined || /^(member|removed)\//.test(entry.name)) this.#hub.onChange()
     for (const link of [siteTables.terms, siteTables.consent].map(nameIn)) this.#sites.get(link ?? '')?.onChange()

@@ -299,6 +299,20 @@ test('a flow that is added again continues, and holds nothing meanwhile', () =>
     for (const all of [await next.read('out'), await recordsOf(next, 'out')]) assert.equal(valuesOf(all), [0, 1, 2])
   }))
 
+test("a new link does not continue at the place of a deleted link's flow", () =>
+  linked({}, async (world, [hub], [site]) => {
+    const flows = { out: ['log:prices'] }
+    await link(world, hub, site, flows)
+    await hub.log('prices').append(0)
+    await world.sleep(10_000)
+    await hub.links.configure('shop', { out: [] })
+    await hub.links.delete('shop')
+    const next = await world.addPeer({ cluster: 'next' })
+    await link(world, hub, next, flows)
+    await world.sleep(10_000)
+    assert.equal(valuesOf(await recordsOf(next, 'prices')), [0])
+  }))
+
 test('a flow of subjects that is added again continues', () =>
   linked({ hubs: 2 }, async (world, [hub], [site]) => {
     const flows = { in: ['subject:in/#'], out: ['subject:out/#'] }
