@@ -1,6 +1,6 @@
-import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import type { Command, Option } from 'commander'
+import { homeFolder } from '../../node/cluster/secret/account.ts'
 import { pathOf } from '../help/example.ts'
 import { type ConfigFile, configError, type Entry } from './file.ts'
 import { parseTexts } from './value.ts'
@@ -60,15 +60,18 @@ export class FileOptions {
     const refusal = (why: string) => this.#refusal(entry.line, `\`${name}\`: ${why}`)
     if (option.required || option.optional) {
       if (entry.kind !== 'texts') throw refusal('the value must be a string or a number')
-      const texts = option.long === '--data' ? entry.texts.map((text) => this.#folder(text)) : entry.texts
+      const texts = option.long === '--data' ? entry.texts.map((text) => this.#folder(text, refusal)) : entry.texts
       return parseTexts(option, texts, refusal)
     }
     if (entry.kind !== 'flag') throw refusal('the value must be true or false')
     return entry.value !== option.negate
   }
 
-  #folder(text: string): string {
-    return /^~(?=\/|$)/.test(text) ? join(homedir(), text.slice(1)) : resolve(dirname(this.#path), text)
+  #folder(text: string, refusal: (why: string) => Error): string {
+    if (!/^~(?=\/|$)/.test(text)) return resolve(dirname(this.#path), text)
+    const home = homeFolder()
+    if (home === undefined) throw refusal('this user has no home directory for `~`: set HOME, or give a full path')
+    return join(home, text.slice(1))
   }
 
   #check(command: Command, entries: Entries): void {

@@ -1,6 +1,7 @@
 /** Options from the environment and from a file. */
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { homedir } from 'node:os'
+import { syncBuiltinESMExports } from 'node:module'
+import os, { homedir } from 'node:os'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { pathOf } from '../../cli/help/example.ts'
@@ -94,6 +95,20 @@ test('the section of a command counts before those around it, and lists are repl
   assert.equal([set.keep, set.maxAge], [undefined, 7 * 86_400_000])
   const up = await optionsWith(file, 'up')
   assert.equal([up.api, up.maxAge, up.mesh], ['127.0.0.1:7000', 30 * 86_400_000, '0123'])
+})
+
+test('a folder in a missing home directory is refused with the cause', async (tools) => {
+  const file = fileIn(tools, 'data: ~/vine\n')
+  const setHome = (find: () => string) => {
+    os.homedir = find
+    syncBuiltinESMExports()
+  }
+  const real = os.homedir
+  tools.use(() => setHome(real))
+  setHome(() => {
+    throw new Error('uv_os_homedir returned ENOENT')
+  })
+  assert.match(await refusalOf(file, 'up'), '`data`: this user has no home directory')
 })
 
 test('a section applies to its noun or verb, and some commands ignore a top-level value', async (tools) => {

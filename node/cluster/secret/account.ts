@@ -13,8 +13,13 @@ import { keyShape } from './keyring.ts'
 /** Returns `$XDG_DATA_HOME/grapevine`, or undefined if the variable is unset and the user has no home directory. */
 export function accountFolder(): string | undefined {
   if (process.env.XDG_DATA_HOME) return join(process.env.XDG_DATA_HOME, 'grapevine')
+  const home = homeFolder()
+  return home && join(home, '.local', 'share', 'grapevine')
+}
+
+export function homeFolder(): string | undefined {
   try {
-    return isAbsolute(homedir()) ? join(homedir(), '.local', 'share', 'grapevine') : undefined
+    return isAbsolute(homedir()) ? homedir() : undefined
   } catch {
     // In a container, the user may be a numeric id without an account.
     return undefined
