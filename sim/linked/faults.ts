@@ -1,13 +1,19 @@
 /** The faults of a linked run. Each has ended when its function resolves. */
+import { GrapevineError } from '../../node/index.ts'
 import type { SimulatedPeer } from '../story/peer.ts'
 import type { SimulatedWorld } from '../story/world.ts'
 import type { Ledger } from './ledger.ts'
-import type { Meshes } from './shapes.ts'
+import type { Link, Meshes } from './shapes.ts'
+import { asBytes, jsonValues, type Values } from './values.ts'
 
 export interface Stage {
   readonly world: SimulatedWorld
   readonly meshes: Meshes
   readonly ledger: Ledger
+  readonly links: readonly Link[]
+  readonly values: Values
+  /** The usual length of a long fault of the network. */
+  readonly longFaultMs: number
   say(line: string): void
 }
 
@@ -33,9 +39,41 @@ export async function shortFault(stage: Stage): Promise<void> {
   else if (kind === 'mute') await mute(stage, peers)
   else if (kind === 'cut') await world.partition([peer])
   else await peer.crash(kind)
-  await last(stage, kind === 'killed' || kind === 'power' ? 3_000 : pick(stage, [2_000, 16_000]))
+  await last(stage, kind === 'killed' || kind === 'power' ? 3_000 : pick(stage, [2_000, stage.longFaultMs]))
   await world.heal()
   await (kind === 'pause' ? peer.resume() : peer.running || peer.restart())
+}
+
+async function setFlows({ world, meshes }: Stage, link: Link, flows: Pick<Link, 'in' | 'out'>): Promise<void> {
+  const [hub] = meshes.get(link.hub) as [SimulatedPeer]
+  const onFailed = (error: unknown): false => {
+    if (error instanceof GrapevineError) return false
+    throw error
+  }
+  const isSet = () => hub.links.configure(link.name ?? link.site, flows).then(() => true, onFailed)
+  await world.until(isSet, { what: 'the flows are set' })
+}
+
+/** A link loses its flows, and gets them back after another fault. */
+export async function removeAndAddFlows(stage: Stage): Promise<void> {
+  const link = pick(stage, stage.links)
+  stage.say(`remove the flows between ${link.hub} and ${link.site}`)
+  await setFlows(stage, link, { in: [], out: [] })
+  await last(stage, 1_000)
+  await shortFault(stage)
+  stage.say('add them again')
+  await setFlows(stage, link, { in: link.in, out: link.out })
+}
+
+/** One of two paths ends for good, after it has been ahead of the other path or behind it. */
+export async function endPath(stage: Stage): Promise<void> {
+  const spare = stage.links.filter(({ isSpare }) => isSpare)
+  await shortFault(stage)
+  if (spare.length === 0) return
+  const link = pick(stage, spare)
+  stage.say(`end the flows between ${link.hub} and ${link.site}`)
+  await setFlows(stage, link, { in: [], out: [] })
+  await last(stage, 2_000)
 }
 
 /** Confirmations are lost, and then all peers are off for longer than any other memory of a message lasts. */
@@ -91,12 +129,12 @@ export async function restoreSite(stage: Stage): Promise<void> {
 /** Returns each message that the hub has given to the first site, as its flow and its value. */
 async function receivedBy(site: SimulatedPeer): Promise<Set<string>> {
   const jobs = await site.queue<string>('jobs-shop0').browse({ max: 1_000 })
-  const prices = await valuesInLog(site, 'prices')
+  const prices = await jsonValues.decode(site, 'prices', await valuesInLog(site, 'prices'))
   return new Set([...jobs.map(({ value }) => `jobs-shop0 ${value}`), ...prices.map((value) => `prices ${value}`)])
 }
 
-export async function valuesInLog(peer: SimulatedPeer, name: string): Promise<string[]> {
-  const [log, all] = [peer.log<string>(name), [] as string[]]
+export async function valuesInLog(peer: SimulatedPeer, name: string): Promise<Uint8Array[]> {
+  const [log, all] = [peer.log(name, asBytes), [] as Uint8Array[]]
   const end = (await log.status()).state[0]?.end ?? 0
   if (end > 0)
     for await (const { value, offset } of log.read({ from: 'earliest', partition: 0 })) {

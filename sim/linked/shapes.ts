@@ -12,11 +12,22 @@ export interface Flow {
   readonly to: readonly string[]
 }
 
+export interface Link {
+  readonly hub: string
+  readonly site: string
+  /** Default: the name of the site. */
+  readonly name?: string
+  readonly in: string[]
+  readonly out: string[]
+  /** Whether another path brings all that this link brings. */
+  readonly isSpare?: boolean
+}
+
 export interface Shape {
   readonly name: string
   /** The number of peers in each mesh. */
   readonly meshes: Readonly<Record<string, number>>
-  readonly links: readonly { hub: string; site: string; in: string[]; out: string[] }[]
+  readonly links: readonly Link[]
   readonly flows: readonly Flow[]
   /** The fault that only this shape can bear. */
   readonly special?: 'wipe' | 'restore'
@@ -64,6 +75,34 @@ export const shapes: readonly Shape[] = [
   star('large site', 1, [3]),
   star('restored site', 1, [1, 1], 'restore'),
   ring,
+]
+
+/** The log `sales` flows along two paths between the office and the shop. South adds its own records on the way. */
+function twoPaths(name: string, way: 'in' | 'out', meshes: Shape['meshes']): Shape {
+  const [source, destination] = way === 'out' ? ['office', 'shop'] : ['shop', 'office']
+  const linkOf = (hub: string, site: string, isSpare: boolean): Link => {
+    return { hub, site, name: `${hub}-${site}`, in: [], out: [], [way]: ['log:sales'], isSpare }
+  }
+  const spare =
+    'north' in meshes
+      ? [linkOf('office', 'north', true), linkOf('north', 'shop', true)]
+      : [linkOf('office', 'shop', true)]
+  return {
+    name,
+    meshes,
+    links: [...spare, linkOf('office', 'south', false), linkOf('south', 'shop', false)],
+    flows: [{ kind: 'log', name: 'sales', from: [source, 'south'], to: ['south', destination] }],
+  }
+}
+
+const diamond = { office: 1, north: 1, south: 1, shop: 1 }
+
+export const shortShapes: readonly Shape[] = [
+  twoPaths('diamond to a site', 'out', diamond),
+  twoPaths('diamond to a hub', 'in', diamond),
+  star('small star', 1, [1, 1]),
+  twoPaths('triangle to a site', 'out', { office: 1, south: 1, shop: 2 }),
+  twoPaths('triangle to a hub', 'in', { office: 1, south: 1, shop: 2 }),
 ]
 
 /** Without `expectPeers`, the first peer would found a cluster of its own when it has lost its disk. */

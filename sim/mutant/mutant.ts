@@ -36,6 +36,7 @@ export type RunKind =
   | 'metadata'
   | 'pulsar'
   | 'links'
+  | 'short-links'
   | Focus
 
 export function runKindOf({ breaks, workload }: Mutant): RunKind {

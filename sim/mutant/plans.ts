@@ -2,6 +2,7 @@
 import { drawPlan } from '../draw.ts'
 import type { Flags } from '../fault/fault.ts'
 import { type FaultKind, kindsWith } from '../fault/kinds.ts'
+import type { LinkedKind } from '../linked/run.ts'
 import { type Focus, focuses, type Plan, type Wish, type WorkloadKind } from '../plan.ts'
 import type { RunKind } from './mutant.ts'
 
@@ -20,7 +21,7 @@ const links = withNewer(
 const processes: FaultKind[] = ['kill', 'power', 'pause']
 const kinds: WorkloadKind[] = ['hostile', 'durable', 'amnesia', 'latecomer', 'large', 'bulk']
 
-export function shortPlanOf(seed: number, runKind: Exclude<RunKind, 'links'>): Plan {
+export function shortPlanOf(seed: number, runKind: Exclude<RunKind, LinkedKind>): Plan {
   const wish = runKind === 'usual' ? wishOf(seed) : sharedWishOf(seed, runKind)
   // The atlas would withhold the damage that exposes a missing copy.
   return drawPlan(seed, { ...wish, shape: 'equal', damage: 'any' })
@@ -43,7 +44,7 @@ function wishOf(seed: number): Wish {
  * Returns the plan for a run with a specific workload. For groups, queues and requests, the seed selects between
  * process failures, network failures, all faults and no faults.
  */
-function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual' | 'links'>): Wish {
+function sharedWishOf(seed: number, runKind: Exclude<RunKind, 'usual' | LinkedKind>): Wish {
   const small = { peers: 3 + (seed % 4), seconds: 50 }
   if (isFocus(runKind)) return { ...small, workload: [runKind === 'loan' ? 'queue' : 'group'], focus: runKind }
   if (runKind === 'deletion' || runKind === 'log') return { peers: 3, seconds: 20, workload: [runKind] }

@@ -1,15 +1,15 @@
 /** Runs the simulator for one seed after another, and prints a line of JSON for each. Stops at the first violation. */
 import { writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runLinked } from '../linked/run.ts'
+import { isLinkedKind, runLinked } from '../linked/run.ts'
 import { runPlan } from '../run.ts'
 import type { SeedVerdict } from './hunt.ts'
 import type { RunKind } from './mutant.ts'
 import { shortPlanOf } from './plans.ts'
 
 async function verdictOf(seed: number, runKind: RunKind): Promise<SeedVerdict> {
-  if (runKind === 'links') {
-    const { violations, counts } = await runLinked(seed)
+  if (isLinkedKind(runKind)) {
+    const { violations, counts } = await runLinked(seed, runKind)
     return { seed, ok: violations.length === 0, text: violations[0] ?? '', ...counts }
   }
   const { ok, violations } = await runPlan(shortPlanOf(seed, runKind))

@@ -1,4 +1,4 @@
-/** Seeds of linked meshes, and their judge. `node sim/mutant/seeds.ts FROM TO links` runs more. */
+/** Seeds of linked meshes, and their judge. `node sim/mutant/seeds.ts FROM TO links` runs more, as does `short-links`. */
 import * as assert from 'uvu/assert'
 import { Ledger } from '../../sim/linked/ledger.ts'
 import { runLinked } from '../../sim/linked/run.ts'
@@ -15,6 +15,18 @@ for (const [tier, own] of shares(test, seeds, 4))
         const { violations, counts, faults } = await runLinked(seed)
         assert.equal(violations, [], [...violations, ...faults].join('\n'))
         assert.ok(counts.arrived > 100)
+      },
+      { deadlineMs: 180_000 },
+    )
+
+for (const [tier, own] of shares(test, [1, 2, 3, 4, 5], 1))
+  for (const seed of own)
+    tier(
+      `short seed ${seed} keeps each record and its schema through two paths and returning flows`,
+      async () => {
+        const { violations, counts, faults } = await runLinked(seed, 'short-links')
+        assert.equal(violations, [], [...violations, ...faults].join('\n'))
+        assert.ok(counts.arrived > 20)
       },
       { deadlineMs: 180_000 },
     )
