@@ -83,7 +83,7 @@ export class Crossing {
 
   /** Like `outgoing`. */
   incoming(given: Parcel, now: number): Parcel | undefined {
-    const { link, mesh, otherMesh } = this.#border
+    const { link, mesh, otherMesh, isHub } = this.#border
     const { kind } = this.#channel
     const content = kind === 'log' ? given : unpackContent(given)
     const headers = this.#convert(content.headers, given.key, mesh, (all, place, path) => {
@@ -93,13 +93,14 @@ export class Crossing {
       return Object.assign(own, { [stampHeaders.link]: link, [linkHeaders.via]: [place, ...path, otherMesh].join(' ') })
     })
     if (headers === undefined) return undefined
-    const { origin, position, key, time, partition, exact, birth } = given
+    const { origin, position, key, time, partition, exact } = given
     if (kind !== 'log') {
       const whole = { value: content.value, headers }
       const packed = headers === this.#fitting ? whole : packContent(whole)
       if (packed === whole) this.#fitting = headers
       return { origin, position, key, value: packed.value, headers: packed.headers }
     }
+    const birth = isHub && given.birth ? { ...given.birth, rank: given.birth.descents } : given.birth
     const isFree = (name: string) => !name.startsWith(ownPrefix) && !isStamp(name)
     const kept = exact?.headers.length
       ? { ...exact, headers: exact.headers.filter(([name]) => isFree(bytesOf(name))) }

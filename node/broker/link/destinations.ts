@@ -31,7 +31,6 @@ interface Entrance extends End {
   /** The id of this cluster. */
   readonly mesh: string
   readonly layout: Layout | undefined
-  readonly isHub: boolean
   readonly trail: Trail
 }
 
@@ -51,7 +50,7 @@ export async function store(parts: LinkParts, end: Entrance, parcels: readonly P
     case 'log': {
       if (end.layout !== undefined) await layOutLog(parts, await logs.naming.lookUp(name), end.layout)
       const log = await logs.naming.lookUp(name)
-      const path = { name: depositorOf(end), isFromHub: !end.isHub, partitions: log.partitions }
+      const path = { name: depositorOf(end), partitions: log.partitions }
       return logs.deposits.inLog(log, { name: path.name, isOrdered: true, path }, end.trail)(parcels)
     }
     case 'topic': {

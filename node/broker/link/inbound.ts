@@ -84,7 +84,7 @@ export class Inbound {
   }
 
   #destinationOf(first: Channel, layout: Layout | undefined): Destination {
-    const { parts, link, namespace, connection, mesh, isHub } = this.#passage
+    const { parts, link, namespace, connection, mesh } = this.#passage
     const schemas = new SchemaReceiver(parts, { link, namespace, channel: first })
     const trail = new Trail()
     return inOrder(parts.steady, async (parcels) => {
@@ -95,7 +95,7 @@ export class Inbound {
       const [crossing, now] = [new Crossing(this.#passage, channel), parts.clock.now()]
       return preparing(
         (parcel) => crossing.incoming(parcel, now),
-        (kept) => store(parts, { link, namespace, channel, mesh, isHub, layout, trail }, kept),
+        (kept) => store(parts, { link, namespace, channel, mesh, layout, trail }, kept),
       )(renumbered)
     })
   }

@@ -12,6 +12,8 @@ export interface Birth {
   readonly secret: string
   /** How often the record has passed from a hub to a site. Each time, the secret was hashed. */
   readonly descents: number
+  /** The descents that the record had when it last passed from a site to a hub. The hub sets this. */
+  readonly rank: number
   readonly partition: number
   /** The origin has no other record from `from` up to `position`. */
   readonly from: number
@@ -27,7 +29,7 @@ export interface Copy {
   readonly value: Uint8Array | null
 }
 
-const headerShape = /^(\S+) (\d+) (\d+) (\d+) (\d+) (\w+)$/
+const headerShape = /^(\S+) (\d+) (\d+) (\d+) (\d+) (\d+) (\w+)$/
 
 export function secretAfter(text: string): string {
   return hash('sha256', text, 'base64url').slice(0, 16)
@@ -38,24 +40,26 @@ function sealOf({ logId, time, value }: Copy): string {
   return crc32(`${logId} ${time}`, value?.length ? crc32(value) : 0).toString(36)
 }
 
-export function headerOf({ secret, descents, partition, from, position }: Birth, copy: Copy): string {
-  return `${secret} ${descents} ${partition} ${from} ${position} ${sealOf(copy)}`
+export function headerOf({ secret, descents, rank, partition, from, position }: Birth, copy: Copy): string {
+  return `${secret} ${descents} ${rank} ${partition} ${from} ${position} ${sealOf(copy)}`
 }
 
 /** Returns undefined unless the header was written for this copy. */
 export function birthIn(header: string | undefined, copy: Copy): Birth | undefined {
-  const [, secret, descents, partition, from, position, seal] = headerShape.exec(header ?? '') ?? []
+  const [, secret, descents, rank, partition, from, position, seal] = headerShape.exec(header ?? '') ?? []
   if (secret === undefined || seal !== sealOf(copy)) return undefined
-  const numbers = { descents: Number(descents), partition: Number(partition) }
+  const numbers = { descents: Number(descents), rank: Number(rank), partition: Number(partition) }
   const birth = { secret, ...numbers, from: Number(from), position: Number(position) }
   return isBirth(birth) ? birth : undefined
 }
 
+const isCount = (given: unknown): boolean => Number.isSafeInteger(given) && (given as number) >= 0
+
 export function isBirth(given: unknown): given is Birth {
-  const { secret, descents, partition, from, position } = Object(given)
-  const areCounts = [descents, partition, from, position].every((each) => Number.isSafeInteger(each) && each >= 0)
+  const { secret, descents, rank, partition, from, position } = Object(given)
+  const areCounts = [descents, rank, partition, from, position].every(isCount)
   const isSecret = typeof secret === 'string' && /^[\w-]{16}$/.test(secret)
-  return isSecret && areCounts && descents <= limits.meshLinkDescentsMax && from <= position
+  return isSecret && areCounts && descents <= limits.meshLinkDescentsMax && rank <= descents && from <= position
 }
 
 /** Gives births to the records of a log that have none, in one run of a source. */
@@ -68,6 +72,6 @@ export class Births {
     const known = getOrAdd(this.#origins, origin, () => ({ secret: secretAfter(origin), next: position }))
     const from = Math.min(known.next, position)
     known.next = position + 1
-    return { secret: known.secret, descents: 0, partition, from, position }
+    return { secret: known.secret, descents: 0, rank: 0, partition, from, position }
   }
 }

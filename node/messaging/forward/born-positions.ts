@@ -11,7 +11,6 @@ import { Positions } from './positions.ts'
 /** The link that brings records. */
 export interface Path {
   readonly name: string
-  readonly isFromHub: boolean
   /** The number of partitions that the receiver has divided the records among. */
   readonly partitions: number
 }
@@ -53,23 +52,24 @@ export class BornPositions {
   }
 
   /**
-   * A site may have learnt a secret from this cluster, but only after a further descent. So its word counts only
-   * against records with at least as many descents.
+   * A site may have learnt a secret from its hub and sent false positions back, but only with a higher rank than the
+   * real records have. So a position counts only against records of the same or a higher rank.
    */
   has(birth: Birth): boolean {
-    const { descents, position, isSought } = birth
+    const { position, isSought } = birth
     const { positions, name } = this.#familyOf(birth)
     // A seek asks for the link's own records again.
     if (isSought && positions.has({ origin: `${name} ${this.#path.name}`, position })) return false
-    for (let rank = 0; rank <= descents; rank++) if (positions.has({ origin: `${name} ${rank}`, position })) return true
+    for (let rank = 0; rank <= birth.rank; rank++)
+      if (positions.has({ origin: `${name} ${rank}`, position })) return true
     return false
   }
 
   /** The path has brought all records of the origin from `since` on. */
   add(birth: Birth, since: number): void {
-    const { descents, position } = birth
+    const { rank, position } = birth
     const { positions, register, name } = this.#familyOf(birth)
-    positions.addFrom(since, { origin: `${name} ${this.#path.isFromHub ? 0 : descents}`, position })
+    positions.addFrom(since, { origin: `${name} ${rank}`, position })
     positions.addFrom(0, { origin: `${name} ${this.#path.name}`, position })
     this.#changed.set(register, positions)
   }

@@ -80,23 +80,25 @@ test('a long backlog with transactions is stored once in a log with more partiti
     assert.is((await recordsOf(north, 'payments')).length, 300)
   }))
 
-test("a site that receives another site's records cannot make the hub skip the next ones", ({ use }) => {
+test("a site that receives another site's records cannot make any cluster skip the next ones", ({ use }) => {
   const { incoming, outgoing } = Crossing.prototype
   use(() => Object.assign(Crossing.prototype, { incoming, outgoing }))
   return linked({}, async (world, [hub], [site]) => {
     const odd = await world.addPeer({ cluster: 'odd' })
     await link(world, hub, site, { in: flows })
     await link(world, hub, odd, { in: flows, out: flows }, 'odd')
+    const reader = await world.addPeer({ cluster: 'reader' })
+    await link(world, hub, reader, { out: flows }, 'reader')
     const arrived = []
     Crossing.prototype.incoming = function (parcel, now) {
       arrived.push(parcel)
       return incoming.call(this, parcel, now)
     }
     await append(site, [0])
-    await world.until(() => arrived.length === 2)
+    await world.until(() => arrived.length === 3)
     const [real, seen] = arrived
     assert.not.match(JSON.stringify(seen), real.birth.secret)
-    const lies = [0, 1, 2].map((descents) => ({ ...seen.birth, descents, from: 0, position: 1_000 }))
+    const lies = [0, 1, 2].map((descents) => ({ ...seen.birth, descents, rank: 0, from: 0, position: 1_000 }))
     Crossing.prototype.outgoing = function (parcel, now) {
       const sent = outgoing.call(this, parcel, now)
       return sent && { ...sent, birth: lies.shift() ?? sent.birth }
@@ -105,7 +107,7 @@ test("a site that receives another site's records cannot make the hub skip the n
     await world.until(() => lies.length === 0)
     await world.sleep(2_000)
     await append(site, [1, 2])
-    assert.equal(await settled(world, hub), [0, 'a', 'b', 'c', 1, 2])
+    for (const peer of [hub, reader]) assert.equal(await settled(world, peer), [0, 'a', 'b', 'c', 1, 2])
   })
 })
 
