@@ -1,6 +1,6 @@
 /**
- * Keeps a partition's records on disk until Kafka confirms them. A request of a killed run can still arrive. So the next
- * run must send the same records for those offsets, even if compaction or retention has removed them from Grapevine.
+ * Keeps a partition's records on disk until Kafka confirms them. A request of a killed run can still arrive. So the
+ * next run must send the same records for those offsets, even if Grapevine has removed them by then.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { deserialize, serialize } from 'node:v8'
