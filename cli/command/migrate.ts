@@ -3,8 +3,9 @@ import { dirname, join, matchesGlob } from 'node:path'
 import { type Command, Option } from 'commander'
 import { defaultFolder } from '../connect/folder.ts'
 import { type PlaceOptions, warn, withPeer } from '../connect/open.ts'
-import { type EndOptions, otherEndOf, ownEndOf, passwordVariable, refusal } from '../migrate/ends.ts'
+import { type EndOptions, otherEndOf, ownEndOf, refusal } from '../migrate/ends.ts'
 import type { End, Setting } from '../migrate/migration.ts'
+import { passwordVariable } from '../migrate/remedy.ts'
 import { migrate, type RunOptions, verify } from '../migrate/run.ts'
 import { systems } from '../migrate/systems.ts'
 import { each, folder } from '../options/argument.ts'
@@ -59,17 +60,32 @@ async function run(options: Options): Promise<void> {
       source: option === 'from' ? other : own,
       destination: option === 'from' ? own : other,
       peer,
-      isChosen: (name) => options.only?.some((pattern) => name === pattern || matchesGlob(name, pattern)) ?? true,
+      ...choiceOf(options.only),
       folder: join(options.journal ?? join(dirname(defaultFolder()), 'migrations'), journalNameOf(other), option),
       warn,
     }
     const migration = await open(setting)
     try {
-      await (options.verify ? verify(migration, options) : migrate(migration, setting, options, stop))
+      await (options.verify ? verify(migration, setting, options) : migrate(migration, setting, options, stop))
     } finally {
       await migration.close()
     }
   })
+}
+
+function choiceOf(patterns: readonly string[] | undefined): Pick<Setting, 'isChosen' | 'requireChosen'> {
+  const unused = new Set(patterns)
+  return {
+    isChosen(name) {
+      const matching = patterns?.filter((pattern) => name === pattern || matchesGlob(name, pattern))
+      for (const pattern of matching ?? []) unused.delete(pattern)
+      return matching === undefined || matching.length > 0
+    },
+    requireChosen() {
+      const [pattern] = unused
+      if (pattern !== undefined) throw refusal('only', `--only ${pattern} matches no queue or topic of the source`)
+    },
+  }
 }
 
 function journalNameOf({ name, hosts, path }: End): string {

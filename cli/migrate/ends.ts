@@ -4,6 +4,7 @@ import { textOf } from '../../node/base/wire/file-text.ts'
 import { authorityIn, splitLogin } from '../../node/client/environment.ts'
 import { GrapevineError, type Peer } from '../../node/index.ts'
 import type { End, System } from './migration.ts'
+import { passwordVariable } from './remedy.ts'
 
 export interface EndOptions {
   via?: string
@@ -13,8 +14,6 @@ export interface EndOptions {
   tlsCert?: string
   tlsKey?: string
 }
-
-export const passwordVariable = 'GRAPEVINE_MIGRATE_PASSWORD'
 
 export function refusal(option: string, sentence: string): GrapevineError<'InvalidOption'> {
   return new GrapevineError('InvalidOption', sentence, { option })
@@ -69,14 +68,15 @@ export async function otherEndOf(
     cert: await textIn('tls-cert', options.tlsCert),
     key: await textIn('tls-key', options.tlsKey),
   }
+  if (tls.ca?.includes('CERTIFICATE-----') === false) throw refusal('tls-ca', '--tls-ca has no certificate in PEM')
   return [system, { ...address, name: system.name, isGrapevine: false, password, tls }]
 }
 
 /** Returns the peer's listener for the system's protocol. Rejects with `InvalidOption`. */
 export async function ownEndOf(peer: Peer, { protocol, schemes }: System, options: EndOptions): Promise<End> {
   const url = options.via ?? (await endpointOf(peer, protocol, options.api))
-  if (url === undefined)
-    throw refusal('via', `the peer does not serve ${protocol}: start it with \`grapevine up --serve ${protocol}\``)
+  const remedy = `start it with \`grapevine up --serve ${protocol}\`, or log in as an administrator to see its listeners`
+  if (url === undefined) throw refusal('via', `the peer shows no listener for ${protocol}: ${remedy}`)
   const address = addressOf('via', url)
   if (!schemes.includes(address.scheme)) throw refusal('via', `--via must begin with ${schemes.join(':// or ')}://`)
   return {
@@ -96,6 +96,8 @@ export async function endpointOf(peer: Peer, protocol: string, api: string | und
   const url = new URL(served.endpoint)
   if (served.advertised !== undefined) url.host = served.advertised
   else if (['0.0.0.0', '[::]'].includes(url.hostname)) url.hostname = hostOf(api)
+  // A certificate lists the name rather than the address.
+  else if (url.hostname === '127.0.0.1' && hostOf(api) === 'localhost') url.hostname = 'localhost'
   return url.href
 }
 

@@ -34,6 +34,8 @@ export interface Setting {
   readonly peer: Peer
   /** Whether `--only` selects the queue or topic. */
   isChosen(name: string): boolean
+  /** Throws if a pattern of `--only` has selected no name so far. */
+  requireChosen(): void
   /** A directory for what must outlast the command. It may not exist yet. Beside it is that of the other direction. */
   readonly folder: string
   /** Tells the user of a problem that the migration works around or retries. */
@@ -52,7 +54,7 @@ export interface Plan {
 export interface Progress {
   /** The messages that the destination has confirmed since this command began. */
   readonly copied: number
-  /** An estimate of the messages that only the source has. */
+  /** An estimate of the messages that only the source has. NaN if an end does not answer. */
   readonly left: number
   /** Why it is not safe to switch yet, although nothing may be left. */
   readonly obstacles: readonly string[]

@@ -17,9 +17,12 @@ const safeAnswers = 3
 /** An unchanged report is repeated after this many answers. */
 const repeatAnswers = 30
 const differencesShownMax = 50
+/** An outage gives each queue the same obstacle. */
+const obstaclesShownMax = 3
 
 export async function migrate(migration: Migration, setting: Setting, options: RunOptions, stop: AbortSignal) {
   const plan = await migration.plan()
+  setting.requireChosen()
   await (options.json ? writeJson({ plan }) : write(planText(plan, setting)))
   if (options.dryRun) return
   if (stop.aborted) throw new Error('stopped before anything was done')
@@ -77,13 +80,18 @@ function progressText(
   { source, destination }: Setting,
 ): string {
   const count = `copied ${countOf(copied, 'message')}`
-  if (isSafe) return `${count}. Safe to switch: ${destination.name} has all that ${source.name} has got so far.`
-  return [Number.isNaN(left) ? count : `${count}, ${left} left`, ...obstacles].join('; ')
+  const caveat = `Keep this command running while publishers use ${source.name}.`
+  if (isSafe)
+    return `${count}. Safe to switch: ${destination.name} has all that ${source.name} has got so far. ${caveat}`
+  const shown = obstacles.slice(0, obstaclesShownMax)
+  if (obstacles.length > shown.length) shown.push(`and ${obstacles.length - shown.length} more`)
+  return [Number.isNaN(left) ? count : `${count}, ${left} left`, ...shown].join('; ')
 }
 
 /** Sets the exit code to 1 if the ends differ. */
-export async function verify(migration: Migration, { json }: RunOptions): Promise<void> {
+export async function verify(migration: Migration, setting: Setting, { json }: RunOptions): Promise<void> {
   const verification = await migration.verify()
+  setting.requireChosen()
   const { messages, differences } = verification
   if (differences.length > 0) process.exitCode = 1
   if (json) return writeJson(verification)

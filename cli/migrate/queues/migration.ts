@@ -1,4 +1,5 @@
 /** The migration of a system of queues. It follows queues that are created or deleted meanwhile. */
+import { mkdir } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { inParallel } from '../../../node/base/async.ts'
 import { aborted } from '../../process/stop.ts'
@@ -34,15 +35,20 @@ export class QueueMigration implements Migration {
     await inParallel(copies, queuesAtOnce, async (copy) => {
       copy.messages = (await copy.queue.backlog()).messages
     })
+    const refused = await this.#system.check()
+    const refusedNames = new Set(refused.map(({ what }) => what))
     return {
-      creates,
+      // A user without a password is still created.
+      creates: creates.filter(({ kind, name }) => kind === 'user' || !refusedNames.has(`${kind} ${name}`)),
       copies: copies.map(({ name, messages }) => ({ name, messages })),
-      skips: [...(await this.#system.check()), ...skips],
+      skips: [...refused, ...skips],
     }
   }
 
   async create(): Promise<void> {
+    await mkdir(this.#setting.folder, { recursive: true, mode: 0o700 })
     await this.#createNew(await this.#system.survey())
+    await this.#system.reachDestination?.()
   }
 
   async copy(stop: AbortSignal): Promise<void> {
@@ -80,6 +86,7 @@ export class QueueMigration implements Migration {
         if (obstacle !== undefined) found.obstacles.push(`${queue.name}: ${problem ?? obstacle}`)
         if (!queue.isStream && (await queue.arrivals()).isConsumed) journal.markConsumed()
       } catch (error) {
+        found.left = Number.NaN
         found.obstacles.push(`${queue.name}: ${(error as Error).message}`)
       }
     })

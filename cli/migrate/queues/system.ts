@@ -63,6 +63,8 @@ export interface QueueSystem {
   /** Returns what `create` would skip. Rejects if `create` would fail. */
   check(): Promise<Plan['skips']>
   create(): Promise<void>
+  /** Rejects if the destination refuses the connections for the messages. Called after `create`. */
+  reachDestination?(): Promise<void>
   /** Explains why messages may remain although every queue's backlog is 0. */
   obstacles(): Promise<string[]>
   close(): Promise<void>

@@ -1,4 +1,5 @@
 /** Compares the definitions of both ends, and each queue's journal with what the destination has. */
+import { existsSync } from 'node:fs'
 import { bodyBytesHeader } from '../../../node/base/message/headers.ts'
 import { countOf } from '../../output.ts'
 import type { Setting, Verification } from '../migration.ts'
@@ -17,6 +18,9 @@ export async function verifyQueues(system: QueueSystem, setting: Setting): Promi
     ...survey.differences,
     ...(await system.obstacles()).map((what) => ({ name: source.name, what })),
   ]
+  const advice = 'run the command as the user and on the machine of the migration, or give its --journal'
+  if (!existsSync(setting.folder))
+    differences.push({ name: 'journal', what: `${setting.folder} is missing: ${advice}` })
   const sizes = new Map((await setting.peer.inventory()).queues.map(({ storedName, bytes }) => [storedName, bytes]))
   let messages = 0
   for (const queue of survey.queues.filter(({ name }) => !absent.has(name))) {

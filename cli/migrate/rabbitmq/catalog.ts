@@ -6,8 +6,9 @@ import { z } from 'zod'
 import { exportDefinitions } from '../../../node/amqp.ts'
 import { applyDefinitions, type Peer } from '../../../node/index.ts'
 import { parseExactly } from '../../input/document.ts'
-import { passwordVariable, refusal } from '../ends.ts'
+import { refusal } from '../ends.ts'
 import type { End, Plan } from '../migration.ts'
+import { loginAdviceOf, tlsProblemOf } from '../remedy.ts'
 import { type Comparison, type Definitions, definitionsIn, labelOf } from './definitions.ts'
 
 export interface Catalog {
@@ -77,7 +78,8 @@ function managementUrlOf({ scheme, hosts, query }: End): URL {
   throw refusal('management', `?management= takes a URL, such as ${usual}`)
 }
 
-async function ask({ name, user = 'guest', password = 'guest', tls }: End, url: URL, body?: object): Promise<unknown> {
+async function ask(end: End, url: URL, body?: object): Promise<unknown> {
+  const { name, user = 'guest', password = 'guest', tls } = end
   const place = `${name}'s management API at ${url.origin}`
   const request = url.protocol === 'https:' ? httpsRequest : httpRequest
   const options = {
@@ -91,12 +93,16 @@ async function ask({ name, user = 'guest', password = 'guest', tls }: End, url: 
     request(url, options, resolve).on('error', reject).end(JSON.stringify(body))
   }).catch((error: NodeJS.ErrnoException) => {
     const advice = 'enable the plugin rabbitmq_management, or add ?management=URL to the address'
-    throw new Error(`cannot reach ${place} (${error.message || error.code}): ${advice}`)
+    throw new Error(`cannot reach ${place}: ${tlsProblemOf(end, error) ?? `${error.message || error.code}: ${advice}`}`)
   })
   const answer = await text(response)
   const { statusCode = 0 } = response
   if (statusCode === 401 || statusCode === 403)
-    throw new Error(`${place} refuses ${user}: name an administrator, and put the password in ${passwordVariable}`)
+    throw new Error(`${place} refuses ${user}, who must be an administrator: ${loginAdviceOf(end)}`)
+  if (answer.includes('"vhost_not_found"') && statusCode >= 300)
+    throw new Error(
+      `${name} has no vhost ${decodeURIComponent(end.path)}: correct the path of the URL, or leave it out`,
+    )
   if (statusCode >= 300) throw new Error(`${place} answers ${url.pathname} with ${statusCode}: ${answer.slice(0, 500)}`)
   // Long numbers become strings, as in `exchange import`.
   return body === undefined ? parseExactly(answer, (field) => !field.startsWith('x-')) : undefined

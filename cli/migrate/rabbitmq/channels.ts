@@ -3,6 +3,7 @@ import { type ChannelModel, type ConfirmChannel, connect, credentials } from 'am
 import { waitAtMost } from '../../../node/base/async.ts'
 import { systemClock } from '../../../node/network/host/system.ts'
 import type { End } from '../migration.ts'
+import { loginAdviceOf, tlsProblemOf } from '../remedy.ts'
 import { keepEncodedProperties } from './exact.ts'
 
 /** RabbitMQ allows 2,047 by default. */
@@ -20,6 +21,16 @@ interface Connection {
   readonly model: Promise<ChannelModel>
   readonly closed: AbortController
   channels: number
+}
+
+/** The end has answered, but has refused the login or the vhost. */
+export class AccessRefused extends Error {
+  readonly what: 'login' | 'vhost'
+
+  constructor(what: 'login' | 'vhost', message: string) {
+    super(message)
+    this.what = what
+  }
 }
 
 export class Channels {
@@ -92,7 +103,7 @@ export class Channels {
     const options = { ...tls, credentials: login, noDelay: true, timeout: patienceMs, clientProperties }
     const model = await connect(url, options).catch((error: NodeJS.ErrnoException) => {
       this.#failures++
-      closed.abort(new Error(`cannot connect to ${name} at ${host}, vhost ${vhost}: ${error.message || error.code}`))
+      closed.abort(failureOf(this.#end, `cannot connect to ${name} at ${host}, vhost ${vhost}`, error))
       throw closed.signal.reason
     })
     keepEncodedProperties(model)
@@ -100,4 +111,16 @@ export class Channels {
     model.on('close', () => closed.abort(new Error(`${name} has closed the connection`)))
     return model
   }
+}
+
+/** amqplib gives the failures of a handshake no code, so only their texts tell them apart. */
+function failureOf(end: End, failed: string, error: NodeJS.ErrnoException): Error {
+  const { user = 'guest' } = end
+  const { message, code } = error
+  if (/ACCESS.REFUSED/.test(message))
+    return new AccessRefused('login', `${failed}: the login of ${user} is refused: ${loginAdviceOf(end)}`)
+  if (message.includes('ConnectionOpenOk'))
+    return new AccessRefused('vhost', `${failed}: ${user} may not use the vhost: give that user permissions there`)
+  const hint = message.includes('opening handshake') ? ': check the port, and whether it needs amqps://' : ''
+  return new Error(`${failed}: ${tlsProblemOf(end, error) ?? `${message || code}${hint}`}`)
 }

@@ -47,7 +47,7 @@ export function labelOf({ vhost = '/', name }: Pick<Entry, 'vhost' | 'name'>): s
 
 function nameOf(list: List, each: Entry): string {
   const { vhost, user, exchange, source, destination, routing_key: key, arguments: given = {} } = each
-  if (list === 'permissions') return labelOf({ vhost, name: `of ${user}` })
+  if (list === 'permissions') return labelOf({ vhost, name: String(user) })
   if (list === 'topic_permissions') return labelOf({ vhost, name: `of ${user} on ${exchange}` })
   if (list !== 'bindings') return labelOf(each)
   const conditions = Object.entries(given).map(([name, value]) => `${name}=${JSON.stringify(value)}`)

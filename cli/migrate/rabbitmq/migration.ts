@@ -6,7 +6,7 @@ import type { End, OpenMigration, Plan, Setting } from '../migration.ts'
 import { QueueMigration } from '../queues/migration.ts'
 import type { QueueSystem, Survey } from '../queues/system.ts'
 import { type Catalog, peerCatalog, rabbitCatalog } from './catalog.ts'
-import { Channels, type OpenChannel } from './channels.ts'
+import { AccessRefused, Channels, type OpenChannel } from './channels.ts'
 import { type Comparison, compare, type Definitions, type Entry, labelOf, rulesOf } from './definitions.ts'
 import { AmqpQueue } from './queue.ts'
 
@@ -59,6 +59,12 @@ class RabbitMq implements QueueSystem {
   }
 
   async check(): Promise<Plan['skips']> {
+    const hasOwnLogin = this.#setting.destination.user !== undefined
+    await this.#channels.destination.open('/').catch((error) => {
+      // The vhost, the permissions and RabbitMQ's user may come with the definitions.
+      const mayPass = error instanceof AccessRefused && (error.what === 'vhost' || !hasOwnLogin)
+      if (!mayPass) throw error
+    })
     const { definitions, comparison } = this.#surveyed ?? {}
     return definitions && comparison ? this.#catalogs.destination.check(definitions, comparison) : []
   }
@@ -66,6 +72,11 @@ class RabbitMq implements QueueSystem {
   async create(): Promise<void> {
     const { definitions, comparison } = this.#surveyed ?? {}
     if (definitions && comparison) await this.#catalogs.destination.create(definitions, comparison)
+  }
+
+  async reachDestination(): Promise<void> {
+    for (const vhost of new Set(this.#chosen().map(({ vhost = '/' }) => vhost)))
+      await this.#channels.destination.open(vhost)
   }
 
   async obstacles(): Promise<string[]> {
@@ -122,6 +133,9 @@ class RabbitMq implements QueueSystem {
     }
     for (const exchange of definitions.exchanges.filter(({ type }) => type === 'x-delayed-message'))
       notes.push({ what: `exchange ${labelOf(exchange)}`, why: 'keep the command running until its messages are due' })
+    const { source, destination } = this.#setting
+    if ((isWayBack ? destination : source).path !== '')
+      notes.push({ what: 'users and permissions', why: 'they are copied only if the URL names no vhost' })
     const why = "RabbitMQ's consumers see another exchange, with the same routing key"
     return isWayBack ? [...notes, { what: 'routed messages', why }] : notes
   }

@@ -3,6 +3,7 @@ import { Agent } from 'node:https'
 import { paginateListQueues, type QueueAttributeName, SQS } from '@aws-sdk/client-sqs'
 import { refusal } from '../ends.ts'
 import type { End } from '../migration.ts'
+import { tlsProblemOf } from '../remedy.ts'
 
 export type Attributes = Partial<Record<QueueAttributeName, string>>
 
@@ -17,8 +18,10 @@ export class Endpoint {
   /** The URL of each queue, by its name, as of the last `list`. */
   urls = new Map<string, string>()
   readonly #address: string
+  readonly #end: End
 
-  constructor({ name, isGrapevine, scheme, hosts, query, user, password, tls }: End) {
+  constructor(end: End) {
+    const { name, isGrapevine, scheme, hosts, query, user, password, tls } = end
     const unknown = query.keys().find((key) => key !== 'region')
     if (unknown !== undefined) throw refusal(unknown, `the address of SQS takes ?region=NAME, not ?${unknown}`)
     const [host] = hosts
@@ -26,6 +29,7 @@ export class Endpoint {
     // Without a login, the SDK finds Amazon's credentials. Grapevine must not get those.
     const hasLogin = isGrapevine || user !== undefined
     this.name = name
+    this.#end = end
     this.#address = `${scheme}://${host}`
     this.sqs = new SQS({
       endpoint: this.#address,
@@ -45,7 +49,9 @@ export class Endpoint {
   /** Names this end in the error of a call. */
   async call<T>(act: (sqs: SQS) => Promise<T>): Promise<T> {
     return act(this.sqs).catch((error: NodeJS.ErrnoException) => {
-      throw new Error(`${this.name} at ${this.#address}: ${error.message || error.code}`, { cause: error })
+      const isCutOff = error.code === 'ECONNRESET' && this.#end.scheme === 'http'
+      const reason = `${error.message || error.code}${isCutOff ? ': check whether the port needs https://' : ''}`
+      throw new Error(`${this.name} at ${this.#address}: ${tlsProblemOf(this.#end, error) ?? reason}`, { cause: error })
     })
   }
 

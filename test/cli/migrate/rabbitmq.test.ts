@@ -5,6 +5,7 @@ import * as assert from 'uvu/assert'
 import { encodedPropertiesOf, keepEncodedProperties } from '../../../cli/migrate/rabbitmq/exact.ts'
 import { freePort } from '../../../sim/bench/systems/daemon.ts'
 import { rabbitMq, startRabbit } from '../../../sim/bench/systems/rabbitmq.ts'
+import { certificates } from '../../gateway/certificates.ts'
 import { Neighbourhood, ok } from '../../helper/process.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -234,6 +235,39 @@ test(
       const result = await peer.run(['migrate', ...args])
       assert.equal([result.code, result.stderr.includes(text), result.stderr.includes('hidden')], [code, true, false])
     }
+  },
+  slow,
+)
+
+test(
+  'a refused login, an untrusted certificate, an empty choice and a missing journal end the command',
+  async (tools) => {
+    const here = new Neighbourhood(tools)
+    const serve = ['--no-discovery', '--serve', 'amqp=127.0.0.1:0']
+    const tls = ['--tls-cert', certificates.old.cert, '--tls-key', certificates.old.key]
+    const [{ url, management }, peer] = await Promise.all([standIn(here), here.up('own', [...serve, ...tls])])
+    const rabbit = await clientOf(tools, url)
+    await rabbit.channel.assertQueue('orders')
+    await rabbit.publish('', 'orders', 'one')
+    await peer.client.users.add('ann', { password: 'right' })
+    const via = ['--via', peer.events[0].serves.amqp.replace('//', '//ann@')]
+    const trusting = (password) => ({ GRAPEVINE_CA: certificates.old.cert, GRAPEVINE_PASSWORD: password })
+    const migrate = async (args, env, text) => {
+      const from = ['--from', `${url}?management=http://127.0.0.1:${management}`]
+      const { code, stdout, stderr } = await here.start(
+        ['migrate', '--data', peer.data, ...from, ...via, ...args],
+        undefined,
+        { env },
+      ).ended
+      assert.match(`${code} ${stdout}${stderr}`, text)
+    }
+    await migrate(['--dry-run'], {}, /^1 .*not trusted.*GRAPEVINE_CA/s)
+    await migrate(['--dry-run'], trusting('wrong'), /^1 .*the login of ann is refused.*GRAPEVINE_PASSWORD/s)
+    await migrate(['--until-safe'], trusting('right'), /^1 .*ann may not use the vhost/s)
+    await peer.client.users.setRights('ann', '/', { configure: '.*', write: '.*', read: '.*' })
+    await migrate(['--until-safe', '--only', 'odrers'], trusting('right'), /^2 .*--only odrers matches no queue/s)
+    await migrate(['--until-safe'], trusting('right'), /^0 .*copied 1 message\. Safe to switch/s)
+    await migrate(['--verify', '--journal', tools.dir()], trusting('right'), /^1 .*journal .* is missing/s)
   },
   slow,
 )
