@@ -33,7 +33,7 @@ export class Provider {
 
   /** Resolves with the token's user, or with a text that says why the token is refused. */
   async userOf(token: string): Promise<TokenUser | string> {
-    if (!this.isNamedIn(token)) return 'the token has another issuer'
+    if (!this.isNamedIn(token)) return `the token has another issuer than ${this.#options.issuer}`
     const claims = await claimsOr(() => this.#verify(token))
     if (typeof claims === 'string') return claims
     const whyForeign = this.#whyForeign(claims)
@@ -68,9 +68,10 @@ export class Provider {
   /** Returns why the token is not meant for this cluster. A client id never stands in for a wrong audience. */
   #whyForeign({ aud, ...claims }: JWTPayload): string | undefined {
     const { audience, clientIds = [] } = this.#options
-    if (aud !== undefined) return [aud].flat().includes(audience) ? undefined : 'the token has another audience'
+    if (aud !== undefined)
+      return [aud].flat().includes(audience) ? undefined : `the token has another audience than ${audience}`
     const clientId = claims.client_id ?? claims.azp
-    if (typeof clientId !== 'string') return 'the token has no audience (`aud`) and no client id'
+    if (typeof clientId !== 'string') return 'the token has no audience (`aud`) and no client id (`client_id` or `azp`)'
     if (clientIds.includes(clientId)) return undefined
     return `the token has no audience (\`aud\`), and --oidc-client-id does not name its client ${clientId}`
   }

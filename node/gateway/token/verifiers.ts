@@ -43,9 +43,10 @@ export async function verifiersOf(options: TokenOptions, broker: Broker): Promis
 
 function checkRoles(oidc: OidcOptions): void {
   for (const [role, scopes] of Object.entries(oidc.roles ?? {})) {
-    const wrong = scopes.find((scope) => !isScope(withoutPrefix(scope, scopePrefixOf(oidc))))
+    const isList = (scope: string): boolean => /,[^:/]*(configure|write|read|tag):/.test(scope)
+    const wrong = scopes.find((scope) => isList(scope) || !isScope(withoutPrefix(scope, scopePrefixOf(oidc))))
     if (wrong === undefined) continue
-    const forms = 'give configure, write or read as in `read:NAMESPACE/NAME`, or `tag:ROLE`'
+    const forms = 'give configure, write or read as in `read:NAMESPACE/NAME`, or `tag:ROLE`, with spaces between scopes'
     throw optionError('oidc', `the role ${role} has \`${wrong}\`, which is not a scope: ${forms}`)
   }
 }

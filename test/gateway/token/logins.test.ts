@@ -447,6 +447,7 @@ test('an issuer without TLS, a role without scopes, and a provider on an anonymo
     { oidc: { issuer: 'http://login.test', audience: 'a' } },
     { oidc: { issuer: 'http://127.0.0.1:1' } },
     { oidc: { issuer: 'http://127.0.0.1:1', audience: 'a', roles: { billing: ['read:invoices'] } } },
+    { oidc: { issuer: 'http://127.0.0.1:1', audience: 'a', roles: { billing: ['read:*/a,write:*/b'] } } },
     { oidc: { issuer: 'http://127.0.0.1:1', audience: 'a', roles: { billing: [] } } },
     { oidc: { issuer: 'http://127.0.0.1:1', audience: 'a' }, anonymous: true },
   ])
