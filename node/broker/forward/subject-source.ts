@@ -165,10 +165,10 @@ class SubjectSource implements Source<Taken> {
     this.#resume()
   }
 
-  async reject(parcel: Taken): Promise<void> {
+  async reject(parcel: Taken, reason: string): Promise<void> {
     const { deadLetter: to, key: group } = this.#cursor
     const headers = { ...parcel.headers, [subjectHeaders.name]: parcel.key as string }
-    await sendDeadLetter(this.#parts.topics, { to, group }, { value: parcel.value, headers })
+    await sendDeadLetter(this.#parts.topics, { to, group, reason }, { value: parcel.value, headers })
     await this.ack([parcel])
   }
 

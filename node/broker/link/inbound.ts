@@ -21,6 +21,9 @@ interface Run {
 }
 
 const refusedCharsMax = 40
+/** The first refusals of a batch say more, for the dead letters. */
+const longReasonsMax = 4
+const longReasonCharsMax = 300
 
 export class Inbound {
   readonly #passage: Passage
@@ -43,7 +46,10 @@ export class Inbound {
     const { connection, pace, parts } = this.#passage
     const { channel: id, run, number } = frame
     const answer = ({ count, refused, problem }: Outcome) => {
-      const short = refused?.map(([at, reason]): [number, string] => [at, reason.slice(0, refusedCharsMax)])
+      const short = refused?.map(([at, reason], place): [number, string] => [
+        at,
+        reason.slice(0, place < longReasonsMax ? longReasonCharsMax : refusedCharsMax),
+      ])
       connection.send({ type: 'stored', channel: id, run, number, count, refused: short, problem })
     }
     const channel = this.#channels.get(id)

@@ -20,12 +20,36 @@ const keeping = z.object(storedSettings.shape).pick({
   expiresKeys: true,
   compactAfterMs: true,
   compactWithinMs: true,
+  expiresByRecordTime: true,
+})
+
+const amount = z
+  .string()
+  .regex(/^-?\d{1,19}(\.\d{1,20})?$/)
+  .optional()
+  .catch(undefined)
+/** Kafka's configs for the same. Some have no other stored form. */
+const configs = z.object({
+  'cleanup.policy': z
+    .string()
+    .regex(/^(compact|delete)(, ?(compact|delete))?$/)
+    .optional()
+    .catch(undefined),
+  'retention.ms': amount,
+  'retention.bytes': amount,
+  'min.compaction.lag.ms': amount,
+  'max.compaction.lag.ms': amount,
+  'min.cleanable.dirty.ratio': amount,
+  'delete.retention.ms': amount,
+  'segment.ms': amount,
+  'max.message.bytes': amount,
 })
 
 export const layoutShape = z.object({
   partitions: z.int().min(1).max(limits.logPartitionsMax).optional(),
   keyHash: z.enum(['crc32', 'murmur2']).optional(),
   keeping,
+  configs: configs.optional(),
 })
 export type Layout = z.infer<typeof layoutShape>
 
@@ -36,9 +60,15 @@ const unchanged: Layout = { keeping: {} }
 export function layoutOf({ logs, registry }: ForwardParts, kind: FlowKind, name: TopicName): Layout | undefined {
   if (kind === 'topic') return { keeping: keeping.parse(registry.settings(name)) }
   const log = kind === 'log' ? logs.entries.find(name) : undefined
-  return (
-    log && { partitions: log.partitions, keyHash: log.keyHash, keeping: keeping.parse(logs.backlogs.settingsOf(log)) }
-  )
+  if (log === undefined) return undefined
+  const settings = logs.backlogs.settingsOf(log)
+  const { properties, defaults } = settings
+  return {
+    partitions: log.partitions,
+    keyHash: log.keyHash,
+    keeping: keeping.parse(settings),
+    configs: properties && configs.parse({ ...defaults, ...properties }),
+  }
 }
 
 export async function createLog({ logs }: ForwardParts, name: TopicName): Promise<void> {
@@ -57,10 +87,12 @@ export async function layOutLog({ logs }: ForwardParts, log: LogEntry, layout: L
     partitions = 1,
     keyHash,
     keeping,
+    configs: given,
   } = (answer.register && jsonOf(answer.register.value, layoutShape)) ?? unchanged
   if (partitions > 1 && partitions >= log.partitions) await logs.creation.grow(log, partitions, keyHash)
   const { awaitsLayout: _, ...own } = logs.settings(log)
-  await logs.store(log, { ...keeping, ...own })
+  const properties = given && Object.fromEntries(Object.entries(given).filter(([, text]) => text !== undefined))
+  await logs.store(log, { ...keeping, ...(properties && { properties }), ...own })
 }
 
 /** A topic is never created, so it counts as new while it has neither settings nor records. */

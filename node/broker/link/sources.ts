@@ -122,7 +122,8 @@ export async function openSource(
   const openGroup = async (log: LogEntry, contentOf: (record: LogSourceRecord) => Content): Promise<Source> => {
     // The peer that has added the flow again may not have begun the group yet.
     if (bookmarkOf(parts, end) !== undefined) await beginGroup(parts, end, log)
-    return openLogSource({ id: log.id, group: groupOf(parts, end), origins, contentOf })
+    const partitioning = () => (kind === 'log' ? logs.entries.find(name) : undefined)
+    return openLogSource({ id: log.id, group: groupOf(parts, end), origins, contentOf, partitioning })
   }
   await create(parts, end, 'source')
   switch (kind) {

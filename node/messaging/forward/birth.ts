@@ -15,6 +15,8 @@ export interface Birth {
   /** The descents that the record had when it last passed from a site to a hub. The hub sets this. */
   readonly rank: number
   readonly partition: number
+  /** The origin's number of partitions, if the producer chose `partition` against the hash of the key. Otherwise 0. */
+  readonly placedAmong: number
   /** The origin has no other record from `from` up to `position`. */
   readonly from: number
   readonly position: number
@@ -29,7 +31,7 @@ export interface Copy {
   readonly value: Uint8Array | null
 }
 
-const headerShape = /^(\S+) (\d+) (\d+) (\d+) (\d+) (\d+) (\w+)$/
+const headerShape = /^(\S+) (\d+) (\d+) (\d+) (\d+) (\d+) (\d+) (\w+)$/
 
 export function secretAfter(text: string): string {
   return hash('sha256', text, 'base64url').slice(0, 16)
@@ -40,24 +42,25 @@ function sealOf({ logId, time, value }: Copy): string {
   return crc32(`${logId} ${time}`, value?.length ? crc32(value) : 0).toString(36)
 }
 
-export function headerOf({ secret, descents, rank, partition, from, position }: Birth, copy: Copy): string {
-  return `${secret} ${descents} ${rank} ${partition} ${from} ${position} ${sealOf(copy)}`
+export function headerOf(birth: Birth, copy: Copy): string {
+  const { secret, descents, rank, partition, placedAmong, from, position } = birth
+  return `${secret} ${descents} ${rank} ${partition} ${placedAmong} ${from} ${position} ${sealOf(copy)}`
 }
 
 /** Returns undefined unless the header was written for this copy. */
 export function birthIn(header: string | undefined, copy: Copy): Birth | undefined {
-  const [, secret, descents, rank, partition, from, position, seal] = headerShape.exec(header ?? '') ?? []
+  const [, secret, descents, rank, partition, among, from, position, seal] = headerShape.exec(header ?? '') ?? []
   if (secret === undefined || seal !== sealOf(copy)) return undefined
   const numbers = { descents: Number(descents), rank: Number(rank), partition: Number(partition) }
-  const birth = { secret, ...numbers, from: Number(from), position: Number(position) }
+  const birth = { secret, ...numbers, placedAmong: Number(among), from: Number(from), position: Number(position) }
   return isBirth(birth) ? birth : undefined
 }
 
 const isCount = (given: unknown): boolean => Number.isSafeInteger(given) && (given as number) >= 0
 
 export function isBirth(given: unknown): given is Birth {
-  const { secret, descents, rank, partition, from, position } = Object(given)
-  const areCounts = [descents, rank, partition, from, position].every(isCount)
+  const { secret, descents, rank, partition, placedAmong, from, position } = Object(given)
+  const areCounts = [descents, rank, partition, placedAmong, from, position].every(isCount)
   const isSecret = typeof secret === 'string' && /^[\w-]{16}$/.test(secret)
   return isSecret && areCounts && descents <= limits.meshLinkDescentsMax && rank <= descents && from <= position
 }
@@ -67,11 +70,14 @@ export class Births {
   readonly #origins = new Map<string, { readonly secret: string; next: number }>()
 
   /** Call this in the order of the origin's records. */
-  next(origin: string, partition: number, position: number): Birth {
+  next(
+    origin: string,
+    { partition, placedAmong, position }: Pick<Birth, 'partition' | 'placedAmong' | 'position'>,
+  ): Birth {
     if (this.#origins.size > limits.forwardRangesMax) this.#origins.clear()
     const known = getOrAdd(this.#origins, origin, () => ({ secret: secretAfter(origin), next: position }))
     const from = Math.min(known.next, position)
     known.next = position + 1
-    return { secret: known.secret, descents: 0, rank: 0, partition, from, position }
+    return { secret: known.secret, descents: 0, rank: 0, partition, placedAmong, from, position }
   }
 }

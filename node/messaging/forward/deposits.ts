@@ -70,12 +70,16 @@ export class Deposits {
     return preparing(check, (parcels) => this.#deposit(topic, depositor, parcels, `queue ${name}`))
   }
 
-  /** A key chooses its partition. A record without a key keeps the number of its partition, as far as that exists. */
+  /**
+   * A key chooses its partition, unless the producer chose another among as many partitions. A record without a key
+   * keeps the number of its partition, as far as that exists.
+   */
   inLog(entry: LogEntry, depositor: Depositor, trail?: Trail): Store {
     const { id, name, partitions } = entry
     const partitionOf = ({ key, exact, birth, partition = 0 }: Parcel) => {
       const bytes = exact === undefined ? key : exact.key === null ? undefined : Buffer.from(exact.key, 'latin1')
-      return bytes === undefined ? (birth?.partition ?? partition) % partitions : partitionOfKey(bytes, entry)
+      const isPlaced = bytes === undefined || birth?.placedAmong === partitions
+      return isPlaced ? (birth?.partition ?? partition) % partitions : partitionOfKey(bytes, entry)
     }
     let last: [origin: string | undefined, named: string] = [undefined, '']
     const check = (parcel: Parcel) => {

@@ -104,8 +104,8 @@ class QueueSource implements Source<Taken> {
     return Promise.all(writes)
   }
 
-  reject(parcel: Taken): Promise<unknown> {
-    return this.#settled(parcel).reject()
+  reject(parcel: Taken, reason: string): Promise<unknown> {
+    return this.#settled(parcel).reject({ reason })
   }
 
   async close(): Promise<void> {

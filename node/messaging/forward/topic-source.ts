@@ -40,8 +40,8 @@ export async function openTopicSource(
       }))
     },
     ack: (parcels) => Promise.all(new Set(parcels.map(({ ack }) => ack()))),
-    async reject(parcel) {
-      await sendDeadLetter(topics, { to: `${topic}.dead`, group: name }, parcel)
+    async reject(parcel, reason) {
+      await sendDeadLetter(topics, { to: `${topic}.dead`, group: name, reason }, parcel)
       await parcel.ack()
     },
     close: () => subscription.close(),
@@ -51,10 +51,14 @@ export async function openTopicSource(
 /** For a source that has no dead letters of its own. The letter names no origin, so it cannot be redriven. */
 export async function sendDeadLetter(
   topics: Topics,
-  cause: { to: string; group: string },
+  cause: { to: string; group: string; reason: string },
   content: Content,
 ): Promise<void> {
-  const about = { [deadLetterHeaders.reason]: 'rejected', [deadLetterHeaders.group]: cause.group }
+  const about = {
+    [deadLetterHeaders.reason]: 'rejected',
+    [deadLetterHeaders.error]: cause.reason,
+    [deadLetterHeaders.group]: cause.group,
+  }
   const { value, key, headers } = content
   await appendDeadLetter(topics, parseTopic(cause.to), { value, key, headers: { ...headers, ...about } })
 }

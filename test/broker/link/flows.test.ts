@@ -107,6 +107,7 @@ test('a message that the destination refuses for good becomes a dead letter at i
     await world.until(async () => (await recordsOf(hub, 'sales')).length === 2)
     const group = site.log('sales', { codec: 'bytes' }).group('link-shop')
     await world.until(async () => (await group.deadLetters()).length === 1)
+    assert.match((await group.deadLetters())[0].headers['grapevine-dead-error'], /bytes/)
   }))
 
 test('times cross as durations, and the headers of one mesh have no power in the other', () =>

@@ -48,6 +48,31 @@ for (const way of ['out', 'in'])
       assert.is((await summaryOf(south, way === 'out' ? 'shop-south' : 'south')).flows[0].backlog, 0)
     }))
 
+test('a record keeps the partition that its producer chose, and is stored once although the paths take turns', () =>
+  linked({}, async (world, [office], [shop]) => {
+    await office.log('payments', { partitions: 4 }).create()
+    const hubs = []
+    for (const name of ['north', 'south']) {
+      hubs.push(await world.addPeer({ cluster: name, isHub: true }))
+      await link(world, office, hubs.at(-1), { out: flows }, name)
+      await link(world, hubs.at(-1), shop, { out: flows }, `shop-${name}`)
+    }
+    const appendSome = (first) =>
+      Promise.all(
+        numbers(40, first).map((n) => office.log('payments').append(n, { partition: n % 4, key: `k${n % 8}` })),
+      )
+    for (const [turn, hub] of hubs.entries()) {
+      await hub.pause()
+      await appendSome(40 * turn)
+      await world.sleep(5_000)
+      await hub.resume()
+    }
+    await world.sleep(25_000)
+    const placesOf = async (peer) =>
+      (await recordsOf(peer, 'payments')).map(({ value, partition }) => `${value} ${partition}`).sort()
+    assert.equal(await placesOf(shop), await placesOf(office))
+  }))
+
 test('a path that lacks records hides none that the other path brings', () =>
   diamond('out', async (world, { office, north, south, shop }) => {
     await shop.crash()

@@ -6,8 +6,10 @@ import { connectAsync } from 'mqtt'
 import rhea from 'rhea'
 import * as assert from 'uvu/assert'
 import { serveAmqp } from '../../../node/amqp.ts'
+import { serveKafka } from '../../../node/kafka.ts'
 import { serveMqtt } from '../../../node/mqtt.ts'
 import { serveSqs } from '../../../node/sqs.ts'
+import * as kafka from '../../gateway/kafka/tools.ts'
 import { peerOf } from '../../helper/mesh.ts'
 import { suite } from '../../helper/suite.ts'
 import { until } from '../../helper/until.ts'
@@ -18,7 +20,7 @@ const forged = { 'x-link': 'other', 'x-link-id': 'forged', own: 'kept' }
 /** Returns the addresses of a gateway on the site and on the hub. */
 async function gateways({ use, dir }, serve) {
   const hub = await peerOf(use, { data: dir(), linkListen: ['/ip4/127.0.0.1/tcp/0'] })
-  const { invite } = await hub.links.invite('shop', { in: ['queue:orders', 'subject:a'] })
+  const { invite } = await hub.links.invite('shop', { in: ['queue:orders', 'subject:a', 'log:prices'] })
   const site = await peerOf(use, { data: dir(), link: [invite] })
   const addressOf = async (peer) => use(await serve({ peer, listen: '127.0.0.1:0' })).address.replace(/^.*\/\//, '')
   return [await addressOf(site), await addressOf(hub)]
@@ -79,6 +81,23 @@ test('the first CreateQueue gives its attributes to a queue that the link has cr
     assert.is(await create('70').catch(({ name }) => name), 'QueueNameExists')
     sqs.destroy()
   }
+})
+
+test("a log that the link has created gets the source's configs for retention and compaction", async (tools) => {
+  const [site, hub] = await Promise.all(
+    (await gateways(tools, serveKafka)).map((each) => kafka.connect(tools.use, each)),
+  )
+  const configs = {
+    'cleanup.policy': 'compact,delete',
+    'retention.ms': '3000000000',
+    'delete.retention.ms': '604800000',
+    'min.compaction.lag.ms': '600000',
+    'max.message.bytes': '3000000',
+  }
+  await until(async () => (await kafka.alter(site, 'topic', 'prices', configs)) === 'OK')
+  await kafka.produce(site, 'prices', [{ key: 'tea', value: '3' }])
+  await until(async () => (await kafka.contentsOf(hub, 'prices')) === 'tea=3', 20_000)
+  assert.equal(await kafka.configsOf(hub, 'topic', 'prices'), configs)
 })
 
 test.run()
