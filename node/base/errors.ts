@@ -14,8 +14,11 @@ export interface ErrorData {
   CodecFailed: { codec: string }
   /** Too many published records are waiting to be written to disk. Await earlier publishes before you publish more. */
   QueueFull: { limitBytes: number }
-  /** The queue has reached its `maxLength` or `maxBytes`. Consume some messages, or send again later. */
-  QueueTooLong: { queue: string }
+  /**
+   * The queue has reached its `maxLength` or `maxBytes`. Consume some messages, or send again later. After a redrive,
+   * `moved` counts the messages that had room.
+   */
+  QueueTooLong: { queue: string; moved?: number }
   /** The queue does not know the job. It was never sent, was purged, or its result is no longer kept. */
   NoJob: { queue: string; id: string }
   /** The job has failed for good, or was cancelled. `errors` has the reasons of its last attempts. */

@@ -15,12 +15,13 @@ import type { z } from 'zod'
 import { GrapevineError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
 import type { Clock } from '../base/ports.ts'
-import { operatingErrors } from '../base/tasks.ts'
+import { expecting, operatingErrors } from '../base/tasks.ts'
 import type {
   ApplyOptions,
   DefinitionChange,
   PeerEvent,
   PeerId,
+  QueueSummary,
   Schemas,
   ServedProtocol,
   TopicName,
@@ -34,6 +35,7 @@ import { peerOf } from '../messaging/log/consensus/replica-id.ts'
 import type { Catalog } from '../messaging/queue/catalog.ts'
 import type { Intake } from '../messaging/queue/intake.ts'
 import type { Policy } from '../messaging/queue/policies.ts'
+import type { Bindings } from '../messaging/queue/queue.ts'
 import type { DeclaredKind } from '../messaging/queue/queues.ts'
 import { changedRules, settingsShape } from '../messaging/queue/rules-change.ts'
 import { Rerouting } from '../messaging/routing/rerouting.ts'
@@ -44,6 +46,7 @@ import type { DefinitionParts } from './definitions/kind.ts'
 import { Destinations } from './destinations.ts'
 import type { Endpoints } from './endpoints.ts'
 import { BrokerError, namespaceRefusal } from './errors.ts'
+import { type Reader, requireUnowned } from './forward/owners.ts'
 import { Guard, requireQueueQuota } from './guard.ts'
 import { LocalSubjects } from './local-subjects.ts'
 import type { BrokerParts } from './parts.ts'
@@ -307,6 +310,32 @@ export class Broker {
   /** Whether a link has a flow for the queue with this stored name, and so creates the queue if it is missing. */
   isLinked(queue: string): boolean {
     return this.#parts.forwarding().links.hasQueue(queue)
+  }
+
+  /** Rejects with `InvalidOption` if a link or a binding uses the session, subscription or group. */
+  requireUnowned(reader: Reader): Promise<void> {
+    return requireUnowned(this.#parts, reader)
+  }
+
+  /** Rejects with `InvalidOption` if a queue has the name, or a topic that is in use. */
+  requireUnusedName(queue: TopicName): Promise<void> {
+    return this.#parts.queues.requireUnused(queue)
+  }
+
+  /** Binds exchanges to other exchanges. */
+  get exchangeBindings(): Bindings {
+    return this.#parts.routing.links
+  }
+
+  /** Resolves with undefined unless a temporary queue has this stored name, and its peer answers. */
+  async temporarySummary(name: TopicName): Promise<QueueSummary | undefined> {
+    const { temporary, queues } = this.#parts
+    const count = async () => temporary.open(name)?.counts()
+    const counts = await count().catch(expecting('TopicDeleted', 'RequestTimeout'))
+    if (counts === undefined) return undefined
+    const { ready, inFlight } = counts
+    const unused = { settings: queues.settingsNamed(name), members: [], delayed: 0, dead: 0 }
+    return { name, ...unused, records: ready + inFlight, ready, inFlight, isTemporary: true }
   }
 
   /** Whether a temporary queue has this stored name (the name with the namespace's prefix). */

@@ -5,8 +5,9 @@ import type { Selector } from '../base/message/selector/selector.ts'
 import type { TopicName } from '../base/types.ts'
 import type { Rules } from '../messaging/lending/rules.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
-import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
+import type { Connected, ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { DurableConsumer } from './durable-consumer.ts'
+import { pollerOf } from './inventory/queues.ts'
 import type { BrokerParts } from './parts.ts'
 import type { BrowsedMessage, QueueCounts, QueueEngine } from './queue.ts'
 import { readStream } from './stream.ts'
@@ -58,8 +59,9 @@ export class DurableQueue implements QueueEngine {
     return this.#parts.queues.rules.countConsumers(this.#name)
   }
 
-  async take(): Promise<Delivery | undefined> {
-    return (await (await this.open()).receive({}, { defaults: 'keeps-place' }))[0]
+  async take(connection?: Connected): Promise<Delivery | undefined> {
+    const holder = connection && pollerOf(connection)
+    return (await (await this.open()).receive({}, { defaults: 'keeps-place', holder }))[0]
   }
 
   async consume(options: ConsumeOptions, sink: Sink): Promise<Consumer | undefined> {

@@ -9,7 +9,7 @@ import type { Headers, TopicName } from '../base/types.ts'
 import type { Rules } from '../messaging/lending/rules.ts'
 import type { QueueCounts } from '../messaging/queue/temporary/shared-queue.ts'
 import type { Flow } from '../messaging/topic/traffic.ts'
-import type { ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
+import type { Connected, ConsumeOptions, Consumer, Delivery, Sink } from './consumer.ts'
 import { brokerErrors } from './errors.ts'
 import { Exchanges } from './exchanges.ts'
 import type { Guard } from './guard.ts'
@@ -31,7 +31,7 @@ export interface QueueEngine {
   counts(): Promise<QueueCounts>
   ready(): Promise<number>
   consumers(): Promise<number>
-  take(): Promise<Delivery | undefined>
+  take(connection?: Connected): Promise<Delivery | undefined>
   /**
    * Resolves with undefined if the new consumer and an existing consumer conflict, because one of them is exclusive.
    */
@@ -103,8 +103,9 @@ export class BrokerQueue {
     return this.#unlessGone(this.#engine.consumers())
   }
 
-  async take(): Promise<Delivery | undefined> {
-    const delivery = await this.#unlessGone(this.#with('read').take())
+  /** The inventory shows `connection` as the holder of a durable queue's message. */
+  async take(connection?: Connected): Promise<Delivery | undefined> {
+    const delivery = await this.#unlessGone(this.#with('read').take(connection))
     // The user may have lost the permission while other peers were asked.
     if (delivery === undefined || (this.#guard.may('read', this.name) && this.#mayRead(delivery.headers)))
       return delivery

@@ -35,10 +35,12 @@ import { openFrame } from '../gateway/http/frame.ts'
 import type { QueueRecordJson } from '../gateway/http/record-json.ts'
 import { type JobCalls, PublicJob } from '../messaging/job/handle.ts'
 import { RunningWorker } from '../messaging/job/worker.ts'
+import type { DeadSummary, JobsPage, JobsRequest } from '../messaging/lending/calls.ts'
 import { notReceived } from '../messaging/lending/client/delivery.ts'
 import { headersOf, headersToResend, noDelay } from '../messaging/lending/headers.ts'
-import { queueGroup } from '../messaging/lending/settings.ts'
+import { queueGroup, stoppedByFull } from '../messaging/lending/settings.ts'
 import { checkPush } from '../messaging/push/settings.ts'
+import type { Moved, MoveRequest, ReturnRequest } from '../messaging/queue/moves.ts'
 import { browseMax, type QueuePart } from '../messaging/queue/queue.ts'
 import {
   checkIds,
@@ -263,7 +265,25 @@ export class RemoteQueue<T> implements BrokerQueue<T> {
       ...(Number.isFinite(max) && { max }),
       ...(options.to !== undefined && { to: options.to }),
     }
-    return (await this.#ask('POST /v1/queue/redrive', { ...this.#ref, ...asked })).count
+    const { count, stoppedBy } = await this.#ask('POST /v1/queue/redrive', { ...this.#ref, ...asked })
+    if (stoppedBy === 'full') throw stoppedByFull(options.to ?? this.name, count)
+    return count
+  }
+
+  redriveToSources(request: ReturnRequest): Promise<Moved> {
+    return this.#ask('POST /v1/queue/redrive-to-source', { ...this.#ref, max: request.max, ids: checkIds(request) })
+  }
+
+  move({ to, max }: MoveRequest): Promise<Moved> {
+    return this.#ask('POST /v1/queue/move', { ...this.#ref, to, max })
+  }
+
+  deadSummary(): Promise<DeadSummary> {
+    return this.#ask('POST /v1/queue/dead-summary', this.#ref)
+  }
+
+  listJobs(request: JobsRequest): Promise<JobsPage> {
+    return this.#ask('POST /v1/queue/jobs', { ...this.#ref, ...request })
   }
 
   configure(change: QueueRulesChange = {}): Promise<QueueRules> {

@@ -131,6 +131,14 @@ export const queueLimits = {
   /** The results that one queue keeps, and the default of `keepResultsBytes`. Beyond them, the oldest results go. */
   jobResultsMax: 1_000_000,
   jobResultsBytes: 1_024 * MiB,
+  /** The memory for the ids of a queue's unfinished jobs. A job beyond it may be missing from the ended jobs' list. */
+  jobIdsBytesMax: 64 * MiB,
+  /** The jobs in one page of a list. A request for more is refused. */
+  jobsListedMax: 1_000,
+  /** A summary of dead letters stops at this many messages, bytes or groups, and says that it is incomplete. */
+  deadSummaryMessagesMax: 10_000,
+  deadSummaryBytesMax: 64 * MiB,
+  deadSummaryGroupsMax: 1_000,
   /** The children of one job, and the levels of one flow. More fail with `InvalidOption`. */
   flowChildrenMax: 10_000,
   flowDepthMax: 20,

@@ -2,7 +2,8 @@
 import { z } from 'zod'
 import type { Headers } from '../types.ts'
 import { jsonOf } from '../wire/json.ts'
-import { deathsHeader } from './headers.ts'
+import { namespaceOf, storedNameOf } from '../wire/namespace.ts'
+import { deadLetterHeaders, deathsHeader, routingHeaders } from './headers.ts'
 
 const death = z.object({
   /** The name of the queue within its namespace. */
@@ -32,6 +33,23 @@ export function withDeath(headers: Headers, latest: Omit<Death, 'count' | 'isFir
   const same = earlier.find(({ queue, reason }) => queue === latest.queue && reason === latest.reason)
   const merged: Death = { ...latest, count: (same?.count ?? 0) + 1, isFirst: same?.isFirst ?? earlier.length === 0 }
   return JSON.stringify([merged, ...earlier.filter((each) => each !== same)].slice(0, deathsMax))
+}
+
+/**
+ * A dead-letter exchange replaces the exchange and the routing key of a message. Returns `headers` with the values that
+ * the message had before it became the dead letter `letter`.
+ */
+export function withRouteBeforeDeath(headers: Headers, letter: Headers): Headers {
+  const [latest] = deathsOf(letter)
+  const source = letter[deadLetterHeaders.topic]
+  if (latest === undefined || source === undefined) return headers
+  const replaced: string[] = Object.values(routingHeaders)
+  const exchange = latest.exchange === '' ? undefined : storedNameOf(namespaceOf(source), latest.exchange)
+  return {
+    ...Object.fromEntries(Object.entries(headers).filter(([name]) => !replaced.includes(name))),
+    ...(exchange !== undefined && { [routingHeaders.exchange]: exchange }),
+    ...(exchange !== undefined && latest.route !== '' && { [routingHeaders.route]: latest.route }),
+  }
 }
 
 /**

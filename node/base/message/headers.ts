@@ -125,6 +125,8 @@ export const bodyBytesHeader = 'grapevine-body-bytes'
 export const copyHeader = 'grapevine-copy-of'
 /** On a redriven record: the only group that receives it. */
 export const recipientHeader = 'grapevine-for'
+/** On a record that is redriven to a group: lets the group skip it after a seek. See `topic/recipient.ts`. */
+export const redrivenHeader = 'grapevine-redriven'
 /** The user who has sent a message through SQS. */
 export const senderHeader = 'grapevine-sqs-sender'
 
@@ -156,7 +158,7 @@ const provenanceHeaders: ReadonlySet<string> = new Set([
   ...[deadLetterHeaders, routingHeaders, scheduleHeaders, subjectHeaders, linkHeaders, flowHeaders].flatMap((each) =>
     Object.values(each),
   ),
-  ...[deathsHeader, movedHeader, copyHeader, recipientHeader, senderHeader],
+  ...[deathsHeader, movedHeader, copyHeader, recipientHeader, redrivenHeader, senderHeader],
 ])
 const isProvenance = (name: string): boolean => provenanceHeaders.has(name) || name.startsWith(earlierPrefix)
 

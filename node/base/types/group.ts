@@ -198,7 +198,7 @@ export interface Group<T> {
   /**
    * Moves the whole group to a new position. The group then delivers every record from that position onwards, even if
    * it was already acknowledged, and no earlier records. Consumers can still acknowledge the records that they hold. If
-   * several members seek, the latest seek wins.
+   * several members seek, the latest seek wins. A time in the future is refused.
    *
    * Resolves when a majority has the new position. Rejects with `InvalidOption`, `GroupConflict` or `NoMajority`.
    */

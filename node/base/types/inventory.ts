@@ -70,7 +70,7 @@ export interface InventoryQueue extends InventoryItem {
   delayed: number | undefined
   /** The size on one replica's disk, which includes acknowledged messages until they are removed. */
   bytes: number | undefined
-  /** The stored name of the queue's dead-letter queue. `deadLetters` is its backlog. */
+  /** The stored name of the queue's dead-letter queue. `deadLetters` is the same as `QueueStats.dead`. */
   deadLetterQueue: string | undefined
   deadLetters: number
   holdsDeadLetters: boolean

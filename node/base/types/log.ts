@@ -253,7 +253,7 @@ export interface LogGroup<T> {
   /**
    * Moves the group to a new position in the given `partition`, or in all partitions. With an offset, you must pass
    * `partition` if the log has several partitions. Consumers can no longer acknowledge the records that they held at
-   * the time of the seek. Rejects with `InvalidOption` or `NoMajority`.
+   * the time of the seek. A time in the future is refused. Rejects with `InvalidOption` or `NoMajority`.
    */
   seek(to: StartPosition, options?: { partition?: number }): Promise<void>
   /** Returns up to `max` (default 100) of the group's dead letters, oldest first, without removing them. */

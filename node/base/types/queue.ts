@@ -226,7 +226,10 @@ export interface QueueStats {
   ready: number
   inFlight: number
   delayed: number
-  /** The number of messages in the dead-letter queue. */
+  /**
+   * The number of this queue's messages in the dead-letter queue. If other queues or groups use that queue too, and it
+   * is too long to examine (see `limits.deadSummaryMessagesMax`), their dead letters are included.
+   */
   dead: number
   /** The end of a pause that a consumer has asked for, in ms since 1970. `configure({ paused: false })` ends it. */
   pausedUntil?: number
@@ -239,8 +242,10 @@ export interface QueueSummary extends Pick<QueueStats, 'name' | 'settings' | 'in
   /** `records` and `ready` are undefined while the queue has no leader. */
   records: number | undefined
   ready: number | undefined
-  /** The number of dead letters. Undefined while the dead-letter queue has no leader. */
+  /** See `QueueStats.dead`. Undefined while the dead-letter queue has no leader, or is shared and too long. */
   dead: number | undefined
+  /** Set for a queue in memory, which only `GET /v1/queues?name=` lists. Its `settings` are the defaults. */
+  isTemporary?: true
 }
 
 /**
@@ -285,11 +290,16 @@ export interface Queue<T, R = unknown> {
   /**
    * Moves up to `max` of this queue's dead letters (default: all) back to this queue, or to the queue named `to`.
    * `ids` chooses dead letters by their `id` in the dead-letter queue. Resolves with the number of moved messages.
+   * Rejects with `InvalidOption` if `to` does not exist, and with `QueueTooLong` if the destination becomes full. The
+   * remaining dead letters then stay where they are.
    */
   redrive(options?: { max?: number; to?: string; ids?: readonly string[] | undefined }): Promise<number>
   /** Counts the ready, in-flight, delayed and dead messages. */
   stats(): Promise<QueueStats>
-  /** Changes the given settings on all peers, and resolves with those that are set. Rejects with `InvalidOption`. */
+  /**
+   * Changes the given settings on all peers, and resolves with those that are set. Rejects with `InvalidOption`, or
+   * with `NoExchange` if a new `deadLetterExchange` does not exist. Nothing has changed then.
+   */
   configure(change?: QueueRulesChange): Promise<QueueRules>
   /**
    * Deletes the queue and its messages on all peers. The dead-letter queue remains, and so does a topic of the same

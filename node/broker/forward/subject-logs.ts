@@ -66,6 +66,15 @@ export class SubjectLogs {
     })
   }
 
+  /** Returns the stored name of the log whose bindings use this session. */
+  logOf(namespace: string, session: string): TopicName | undefined {
+    for (const log of this.#byLog().keys()) {
+      const cursor = this.#cursorOf(log)
+      if (cursor.namespace === namespace && cursor.key === session) return this.#entryOf(log)?.name
+    }
+    return undefined
+  }
+
   /** Creates the log if necessary. Rejects with `InvalidOption` or `NoMajority`. */
   async change(change: 'bind' | 'unbind', { log: name, filter, where }: SubjectLogBinding): Promise<void> {
     const parts = this.#parts

@@ -16,6 +16,7 @@ import type {
 import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import { topicsOf } from '../../messaging/log/catalog/entries.ts'
+import { DeadCounts } from '../../messaging/queue/dead-counts.ts'
 import { Guard } from '../guard.ts'
 import { anybody } from '../permissions.ts'
 import { includes } from '../tenancy.ts'
@@ -153,6 +154,11 @@ export class Merger {
           ...usageOf(name, inFlight),
         }
       })
+    const deadCounts = new DeadCounts(queues)
+    const countOwnDead = async (queue: InventoryQueue): Promise<void> => {
+      queue.deadLetters = (await deadCounts.of(queue.storedName as TopicName, queue.deadLetters)) ?? queue.deadLetters
+    }
+    await Promise.all(durable.filter(({ deadLetters }) => deadLetters > 0).map(countOwnDead))
     const inMemory = temporary.map(({ namespace, name, ready, inFlight, oldestAgeMs }): InventoryQueue => {
       const counts = { backlog: ready + inFlight, ready, inFlight, delayed: 0, bytes: 0, deadLetters: 0, copies: 1 }
       const plain = { holdsDeadLetters: false, isPaused: false, isOffline: false }

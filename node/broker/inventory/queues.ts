@@ -3,9 +3,11 @@
 import { limits } from '../../base/limits.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
 import type { TopicName } from '../../base/types.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import type { QueueDepth } from '../../messaging/lending/leader/leader.ts'
 import type { Partition } from '../../messaging/log/replica/partition.ts'
+import type { Connected } from '../consumer.ts'
 import { storedAt } from './logs.ts'
 import { countAll, type InventoryParts } from './parts.ts'
 import { ageOf, type Row } from './rows.ts'
@@ -13,6 +15,16 @@ import { ageOf, type Row } from './rows.ts'
 /** The object that a polling client passes to `receive` as its holder. */
 export interface Poller {
   readonly consumer?: Pick<Row<'queueConsumers'>, 'protocol' | 'name' | 'address' | 'user'>
+}
+
+const pollers = new WeakMap<Connected, Poller>()
+
+/** Returns the same holder for all polls of a connection, so that its messages add up. */
+export function pollerOf(connection: Connected): Poller {
+  return getOrAdd(pollers, connection, () => {
+    const { protocol, remoteHost, remotePort, user } = connection.describe()
+    return { consumer: { protocol, address: `${remoteHost}:${remotePort}`, user } }
+  })
 }
 
 export async function queueRows(parts: InventoryParts): Promise<Row<'queues'>[]> {

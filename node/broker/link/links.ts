@@ -179,6 +179,14 @@ export class Links implements MeshLinks {
     )
   }
 
+  /** Returns the flows of a namespace whose messages the link takes from this cluster. */
+  sentFlows(link: string, namespace: string): string[] {
+    const parts = this.#parts
+    const isOfHub = hubTables.settings.get(parts, link)?.namespace === namespace
+    const isOfSite = siteTables.login.get(parts, link) !== undefined && namespace === defaultNamespace
+    return [...(isOfHub ? flowsOf(parts, link).out : []), ...(isOfSite ? acceptedFlows(parts, link).in : [])]
+  }
+
   /** Returns the settings that the link would have after `configure`. Throws `InvalidOption`. */
   check(
     name: string,

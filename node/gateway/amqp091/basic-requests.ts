@@ -46,7 +46,7 @@ export const basicRequests: Requests<'basic'> = {
       throw new AmqpError('PRECONDITION_FAILED', 'this connection has too many unacknowledged messages')
     await channel.publisher.stored()
     queue.touch()
-    const record = await queue.take()
+    const record = await queue.take(channel.session.client)
     if (record === undefined) {
       channel.send('basic.get-empty')
       return

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { ExchangeType } from '../../base/types.ts'
+import { predeclared } from '../../base/wire/exchange.ts'
 import { nameOf } from '../../base/wire/namespace.ts'
 import type { ExchangeDescription, ExchangeFlags, TypedBindOptions } from '../../broker/exchanges.ts'
 import type { BrokerQueue } from '../../broker/queue.ts'
@@ -15,14 +16,6 @@ import { refuseInvalid } from './invalid.ts'
 import { propertyOf } from './message.ts'
 import { bindingArguments, exchangeArguments } from './options.ts'
 import { settingsOf, typeOf } from './queues.ts'
-
-export const predeclared: ReadonlyMap<string, ExchangeType> = new Map([
-  ['amq.direct', 'direct'],
-  ['amq.fanout', 'fanout'],
-  ['amq.topic', 'topic'],
-  ['amq.headers', 'headers'],
-  ['amq.match', 'headers'],
-])
 
 export const types: ReadonlyMap<string, ExchangeType> = new Map([
   ['direct', 'direct'],

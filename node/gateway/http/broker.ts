@@ -39,8 +39,11 @@ import type {
   TopicSettings,
 } from '../../base/types.ts'
 import type { Broker as LocalBroker } from '../../broker/broker.ts'
+import type { Reader } from '../../broker/forward/owners.ts'
+import type { DeadSummary, JobsPage } from '../../messaging/lending/calls.ts'
 import type { LogChange, LogKeeping } from '../../messaging/log/access/settings.ts'
 import type { InternalReadOptions } from '../../messaging/log-api/log.ts'
+import { type Moved, movedBy } from '../../messaging/queue/moves.ts'
 import {
   type Bindings,
   browseMax,
@@ -55,8 +58,8 @@ import type { LogShape, ProducerCalls, ProducerParts, TransactionTarget } from '
 import { apiErrors, warning } from './failures.ts'
 import type { GroupOpening } from './frame.ts'
 
-export type { LogShape, ProducerCalls, SubscriptionSummary }
-export { browseMax }
+export type { DeadSummary, JobsPage, LogShape, Moved, ProducerCalls, SubscriptionSummary }
+export { browseMax, movedBy }
 
 export interface BrokerRecord<T = Uint8Array> extends QueueRecord<T> {
   /** The visibility timeout in ms. Undefined if the peer runs in another process. */
@@ -103,6 +106,11 @@ export interface BrokerQueue<T = Uint8Array> extends Queue<T> {
   /** `isWanted` has an effect only if the peer runs in this process. */
   purge: PublicQueue<T>['purge']
   readonly jobs: PublicQueue<T>['jobs']
+  listJobs: PublicQueue<T>['listJobs']
+  deadSummary: PublicQueue<T>['deadSummary']
+  /** `recheck` and `mayWrite` have an effect only if the peer runs in this process. */
+  move: PublicQueue<T>['move']
+  redriveToSources: PublicQueue<T>['redriveToSources']
   browsePart(part: QueuePart): Promise<Message<T>[]>
   /**
    * Resolves with false if the queue is full and is configured to reject new messages. `send` already includes this
@@ -165,6 +173,10 @@ export interface ApiBroker {
   log(name: string, options?: Omit<LogOptions, 'codec'>): BrokerLog
   /** Lists queues. The limit on the length of the list applies after `isWanted`. */
   queues(isWanted: (name: string) => boolean): Promise<QueueSummary[]>
+  /** These three have an effect only if the peer runs in this process. See `Broker`. */
+  temporarySummary(name: TopicName): Promise<QueueSummary | undefined>
+  requireUnusedName(queue: TopicName): Promise<void>
+  requireUnowned(reader: Reader): Promise<void>
   /** Returns the steps of a transaction. Throws `ApiFailed` if the peer has none. */
   producerCalls(): ProducerCalls
   /**
@@ -181,6 +193,8 @@ export interface ApiBroker {
   subscriptions(topic: string): Promise<SubscriptionSummary[]>
   /** Binds queues to exchanges. The queues are not opened, so the caller need not know their settings. */
   readonly bindings: Bindings
+  /** Binds exchanges to other exchanges. */
+  readonly exchangeBindings: Bindings
   /** Like `bindings`, these calls do not open the queue. */
   readonly pushes: Pick<QueuePushes, 'status' | 'stop'>
   /** The schedule ends when `user` may no longer send the message. */
@@ -233,13 +247,14 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
       return calls
     },
     queues: async (isWanted) => (await (peer as LocalPeer).queues(isWanted)).filter(({ name }) => isWanted(name)),
+    temporarySummary: async (name) => local.broker?.temporarySummary(name),
+    requireUnusedName: async (queue) => local.broker?.requireUnusedName(queue),
+    requireUnowned: async (reader) => local.broker?.requireUnowned(reader),
     kept: async () => local.kept?.() ?? { groups: [], queues: [] },
     subscriptions: async (on) => local.subscriptions?.(on) ?? [],
     watch: () => local.broker?.watch() ?? peer.events(),
-    bindings: local.bindings ?? {
-      bind: (name, ...binding) => peer.queue(name).bind(...binding),
-      unbind: (name, ...binding) => peer.queue(name).unbind(...binding),
-    },
+    bindings: local.bindings ?? bindingsOf(peer, async (name) => peer.queue(name)),
+    exchangeBindings: local.broker?.exchangeBindings ?? bindingsOf(peer, (name) => peer.exchange(name)),
     pushes: local.broker?.pushes ?? {
       status: (name) => peer.queue(name).pushStatus(),
       stop: (name) => peer.queue(name).stopPush(),
@@ -259,6 +274,20 @@ export function apiBrokerOf(peer: Peer): ApiBroker {
     memoryLifted: () => local.broker?.pressure.memoryLifted,
     admitRequest: () => local.broker?.pressure.admitRequest(),
     held: () => local.broker?.held() ?? new Map(),
+  }
+}
+
+/** Binds through the public interface, which does not say whether a binding was removed. */
+function bindingsOf(peer: Peer, open: (name: string) => Promise<Pick<Queue<unknown>, 'bind' | 'unbind'>>): Bindings {
+  const countOf = async (exchange: string): Promise<number> =>
+    (await peer.exchanges()).find(({ name }) => name === exchange)?.bindings.length ?? 0
+  return {
+    bind: async (name, ...binding) => (await open(name)).bind(...binding),
+    async unbind(name, exchange, options) {
+      const before = await countOf(exchange)
+      await (await open(name)).unbind(exchange, options)
+      return (await countOf(exchange)) < before
+    },
   }
 }
 

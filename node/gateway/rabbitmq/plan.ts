@@ -3,12 +3,13 @@
  * invalid file has no effect.
  */
 
+import { predeclared } from '../../base/wire/exchange.ts'
 import { storedNameOf } from '../../base/wire/namespace.ts'
 import type { Policy } from '../../broker/broker.ts'
 import type { Scope } from '../../broker/scope.ts'
 import { checkArguments, type QueueSettings } from '../amqp091/arguments.ts'
 import { AmqpError } from '../amqp091/errors.ts'
-import { type ExchangeDeclaration, headersIn, predeclared, routingTypeOf } from '../amqp091/exchanges.ts'
+import { type ExchangeDeclaration, headersIn, routingTypeOf } from '../amqp091/exchanges.ts'
 import { checkQueueType } from '../amqp091/invalid.ts'
 import { exchangeArguments } from '../amqp091/options.ts'
 import { checkSame, isStoredOnDisk, settingsOf, withDefaultType } from '../amqp091/queues.ts'

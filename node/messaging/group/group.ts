@@ -12,7 +12,7 @@ import { QueueEvents } from '../lending/client/events.ts'
 import type { LogQueue } from '../lending/client/queue.ts'
 import { browseMax, type PublicQueue } from '../queue/queue.ts'
 import type { Target } from '../queue/redrive.ts'
-import { isFrom, redrive } from '../queue/redrive.ts'
+import { groupTarget, isFrom, redrive } from '../queue/redrive.ts'
 import type { RedriveOptions } from '../queue/settings.ts'
 import { checkIds, checkMax } from '../queue/settings.ts'
 import type { Codec } from '../topic/codec.ts'
@@ -20,7 +20,7 @@ import { codecOf } from '../topic/codec.ts'
 import type { Groups } from './groups.ts'
 import { queueNameOf } from './name.ts'
 import type { CheckedGroupOptions } from './settings.ts'
-import { checkPosition } from './settings.ts'
+import { checkPosition, notInFuture } from './settings.ts'
 
 export interface GroupParts {
   readonly topic: TopicName
@@ -64,7 +64,7 @@ export class PublicGroup<T> implements Group<T> {
   }
 
   async seek(to: GroupPosition): Promise<void> {
-    const position = checkPosition(to)
+    const position = notInFuture(checkPosition(to), this.#groups.options.clock.now())
     const finding = this.#groups.prepareStart(this.topic)(position)
     finding.catch(awaitedElsewhere)
     const queue = await this.open()
@@ -86,7 +86,7 @@ export class PublicGroup<T> implements Group<T> {
     const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
     const ids = checkIds(options)
     const dead = await this.#openDead()
-    const target = { topic: topics.own<Uint8Array>(this.topic, codecOf('bytes')), group: this.name }
+    const target = groupTarget(topics.own<Uint8Array>(this.topic, codecOf('bytes')), this.name, await this.open())
     const targetOf = (headers: Headers): Target | undefined => (this.#isOurs(headers) ? target : undefined)
     return dead === undefined ? 0 : redrive({ dead, targetOf, original: queues.original }, max, ids)
   }

@@ -66,6 +66,17 @@ export function checkPosition(given: GroupPosition): GroupPosition {
   return to instanceof Date ? new Date(to) : to
 }
 
+/**
+ * After a seek to a future time, a group would skip the records that are published until then. Throws `InvalidOption`
+ * for such a time, or returns `now` if the caller's clock may just be ahead.
+ */
+export function notInFuture<P>(to: P | Date, now: number): P | Date {
+  if (!(to instanceof Date) || to.getTime() <= now) return to
+  if (to.getTime() <= now + limits.clockAheadMsMax) return new Date(now)
+  const problem = `is ${to.toISOString()}, which is in the future, so the group would skip new records: choose an earlier time, or 'latest'`
+  throw invalidOption('to', problem)
+}
+
 /** Throws `GroupConflict` if the group has another `type` or `where` than the caller has given. */
 export function checkFixed(
   place: { topic: TopicName; group: string },

@@ -2,7 +2,7 @@
 
 import type { FeedId } from '../../base/types/common.ts'
 import type { GroupEvent, GroupMember, GroupSummary } from '../../base/types/group.ts'
-import type { ChildJob, JobStatus } from '../../base/types/job.ts'
+import type { ChildJob, JobState, JobStatus } from '../../base/types/job.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { LeaderCall } from '../log/contract.ts'
 import type { Start } from './feeder/start.ts'
@@ -12,6 +12,13 @@ import type { Start } from './feeder/start.ts'
  * of a call with an attempt id ends with `~` and a hash of that id.
  */
 export type Holder = `${string}/${number}/${string}`
+
+/** Ends the name of a call that takes messages for another queue. No pause stops it, and it costs no attempt. */
+export const moveSuffix = '!move'
+
+export function isMover(holder: Holder | undefined): boolean {
+  return holder?.endsWith(moveSuffix) === true
+}
 
 export function processOf(holder: Holder): { peer: PeerId; run: number } {
   const [peer, run] = holder.split('/')
@@ -200,6 +207,37 @@ export interface JobAnswer {
   readonly keepsResults: boolean
 }
 
+export interface JobsRequest {
+  readonly state: JobState
+  /** The `next` of the previous page, or 0. */
+  readonly from: number
+  readonly max: number
+}
+
+/** A page can be short, or even empty. Only a missing `next` means that the list has ended. */
+export interface JobsPage {
+  readonly jobs: readonly JobStatus[]
+  readonly next?: number | undefined
+}
+
+/** The dead letters that have the same source and reason. */
+export interface DeadGroup {
+  /** The stored name of a queue, topic or log. Missing for messages that were sent directly to the queue. */
+  readonly source?: string
+  /** Set if the source is a topic or a log. */
+  readonly group?: string
+  readonly isLog?: true
+  readonly reason: string
+  count: number
+}
+
+export interface DeadSummary {
+  /** The largest group comes first. */
+  readonly groups: readonly DeadGroup[]
+  /** False if the groups cover only the oldest messages. */
+  readonly isComplete: boolean
+}
+
 /** `children` is missing if the queue has no such parent. */
 export interface ChildrenPage {
   readonly children?: readonly ChildJob[]
@@ -217,6 +255,7 @@ export const familyCall: LeaderCall<FamilyRequest, { hasParent: boolean }> = { n
 export const childrenCall: LeaderCall<{ id: string; from: number }, ChildrenPage> = { name: 'queue-children' }
 /** Answers when the job has ended, or after `waitMs`. */
 export const jobCall: LeaderCall<{ id: string; waitMs: number }, JobAnswer> = { name: 'queue-job' }
+export const jobsCall: LeaderCall<JobsRequest, JobsPage> = { name: 'queue-jobs' }
 export const cancelCall: LeaderCall<{ id: string; isRepeat: boolean }, { isCancelled: boolean }> = {
   name: 'queue-cancel',
 }
@@ -226,6 +265,9 @@ export const takeCall: LeaderCall<TakeRequest, Taken> = { name: 'queue-take' }
 export const settleCall: LeaderCall<SettleRequest, Settled & { inFlight: number }> = { name: 'queue-settle' }
 export const countCall: LeaderCall<object, Counted> = { name: 'queue-count' }
 export const roomCall: LeaderCall<{ bytes: number; count: number }, { hasRoom: boolean }> = { name: 'queue-room' }
+/** Returns how many of the messages with these sizes the queue can add without dropping any. */
+export const fitCall: LeaderCall<{ sizes: readonly number[] }, { count: number }> = { name: 'queue-fit' }
+export const deadSummaryCall: LeaderCall<object, DeadSummary> = { name: 'queue-dead-summary' }
 export const latestCall: LeaderCall<
   { offset: number },
   { latest?: { attempt: number; token: number; isOver: boolean } }

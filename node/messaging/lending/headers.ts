@@ -14,6 +14,7 @@ import {
   newJobHeader,
   ownPrefix,
   type Retained,
+  redrivenHeader,
   retainedText,
   sendHeaders,
 } from '../../base/message/headers.ts'
@@ -134,6 +135,7 @@ const headersNotResent = new Set<string>([
   ...Object.values(deadLetterHeaders),
   ...Object.values(flowHeaders),
   deathsHeader,
+  redrivenHeader,
   linkHeaders.via,
   level,
   ...perSendHeaders,

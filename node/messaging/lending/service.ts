@@ -6,6 +6,7 @@ import type { LeaderCall, Replica } from '../log/contract.ts'
 import { sharingErrors } from '../log-progress/refusal.ts'
 import * as calls from './calls.ts'
 import { earlierOf } from './feeder/start.ts'
+import { listJobs } from './leader/job-list.ts'
 import type { QueueLeader } from './leader/leader.ts'
 import type { Leaders } from './leaders.ts'
 
@@ -40,6 +41,7 @@ export function serveCalls(
     inFlight: leader.state.index.counts.lent,
   }))
   serve(calls.jobCall, ({ jobs }, { id, waitMs }) => jobs.status(id, waitMs))
+  serve(calls.jobsCall, listJobs)
   serve(calls.cancelCall, async ({ jobs }, { id, isRepeat }) => ({ isCancelled: await jobs.cancel(id, isRepeat) }))
   serve(calls.familyCall, async (leader, request) => (leader.isServing ? leader.families.hear(request) : undefined))
   serve(calls.childrenCall, ({ families }, { id, from }) => families.children(id, from))
@@ -56,6 +58,10 @@ export function serveCalls(
   serve(calls.roomCall, async (leader, { bytes, count }) => ({
     hasRoom: leader.act(() => leader.sends.hasRoom(bytes, count)),
   }))
+  serve(calls.fitCall, async (leader, { sizes }) =>
+    leader.isServing ? { count: leader.act(() => leader.sends.countFitting(sizes)) } : undefined,
+  )
+  serve(calls.deadSummaryCall, async (leader) => (leader.isServing ? leader.deadSummaries.current() : undefined))
   serve(calls.latestCall, async (leader, { offset }) => {
     const { index } = leader.state
     const note = leader.act(() => (index.standingOf(offset) === 'dying' ? undefined : index.noteOf(offset)))

@@ -30,6 +30,11 @@ export function checkDeadLetter(topic: TopicName, asked: string | undefined): To
   )
 }
 
+export function stoppedByFull(queue: string, moved: number): GrapevineError<'QueueTooLong'> {
+  const sentence = `queue ${queue} is full, so the redrive stopped after ${moved} of the dead letters: redrive the others when consumers have made room`
+  return new GrapevineError('QueueTooLong', sentence, { queue, moved })
+}
+
 export function tooLong(queue: TopicName): GrapevineError<'QueueTooLong'> {
   const sentence = `queue ${queue} has reached its length limit or the peer's size limit: send again after consumers have received some messages`
   return new GrapevineError('QueueTooLong', sentence, { queue })

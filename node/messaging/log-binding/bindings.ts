@@ -78,7 +78,7 @@ export class LogBindings {
       this.#requireRoom()
       // Each binding gets a new group, so that a late deletion of an earlier binding's group cannot affect it.
       const added = `binding-${Buffer.from(logs.random.bytes(8)).toString('hex')}`
-      await this.#groupOf(log, added).seek(from)
+      await this.#groupOf(log, added).startAt(from)
       // Another peer may have bound the log meanwhile. Its group may start at an earlier offset, so keep that group.
       group = this.#read(entry)?.group ?? added
       if (group !== added) await this.#groupOf(log, added).delete()

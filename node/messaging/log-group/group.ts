@@ -21,6 +21,7 @@ import type {
 import { invalidOption } from '../../base/validate.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
+import { notInFuture } from '../group/settings.ts'
 import { RunningWorker } from '../job/worker.ts'
 import { moveToDeadLetters } from '../lending/dead-letter.ts'
 import { type LogEntry, topicsOf } from '../log/catalog/entries.ts'
@@ -190,6 +191,11 @@ export class PublicLogGroup<T> implements LogGroup<T> {
 
   async seek(to: StartPosition, options: { partition?: number } = {}): Promise<void> {
     const { to: position, partition } = checkSeek(to, options)
+    await this.startAt(notInFuture(position, this.#parts.logs.clock.now()), partition)
+  }
+
+  /** Like `seek`, but also takes a future time. */
+  async startAt(position: StartPosition, partition?: number): Promise<void> {
     const entry = await this.#parts.find()
     const topics = topicsOf(entry)
     if (typeof position === 'number' && partition === undefined && topics.length > 1)

@@ -38,6 +38,7 @@ import { checkNames, checkObject, confirmOptionsOf, invalidOption } from '../../
 import { parseTopic } from '../../base/wire/topic.ts'
 import { type JobCalls, PublicJob } from '../job/handle.ts'
 import { RunningWorker } from '../job/worker.ts'
+import type { DeadSummary, JobsPage, JobsRequest } from '../lending/calls.ts'
 import { checkConsumeOptions, type LogConsumer } from '../lending/client/consumer.ts'
 import { type DeliveredRecord, parseReceipt } from '../lending/client/delivered-record.ts'
 import type { Seat } from '../lending/client/delivery.ts'
@@ -48,9 +49,19 @@ import { noRules } from '../lending/rules.ts'
 import { queueGroup } from '../lending/settings.ts'
 import type { Codec } from '../topic/codec.ts'
 import type { Flow } from '../topic/traffic.ts'
+import { DeadCounts } from './dead-counts.ts'
+import {
+  findDestination,
+  type Moved,
+  type MoveRequest,
+  moveAll,
+  movedBy,
+  type ReturnRequest,
+  returnToSources,
+} from './moves.ts'
 import type { Queues, QueuesOptions } from './queues.ts'
 import { isFrom, placeOf, type RedriveParts, redrive, type Target } from './redrive.ts'
-import { checkRulesChange, publicRulesOf } from './rules-change.ts'
+import { changedRules, checkRulesChange, publicRulesOf } from './rules-change.ts'
 import {
   checkIds,
   checkMax,
@@ -61,7 +72,7 @@ import {
 } from './settings.ts'
 
 export interface QueueParts
-  extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'heldSends' | 'view' | 'pushes'> {
+  extends Pick<QueuesOptions, 'topics' | 'clock' | 'bindings' | 'heldSends' | 'view' | 'pushes' | 'hasExchange'> {
   queues: Queues
   name: TopicName
   codec: Codec
@@ -74,7 +85,8 @@ export interface QueueParts
  */
 export interface Bindings {
   bind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
-  unbind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<void>
+  /** Resolves with false if there was no such binding. */
+  unbind(queue: TopicName, exchange: string, options?: TypedBindOptions): Promise<boolean>
 }
 
 /** Delivers queues to HTTP endpoints. Like `Bindings`, this interface avoids an import cycle. */
@@ -100,7 +112,7 @@ export interface QueuePart {
   bytesMax: number
 }
 
-export interface PollingClient extends Pick<Receiving, 'attemptId' | 'defaults'> {
+export interface PollingClient extends Pick<Receiving, 'attemptId' | 'defaults' | 'isMove'> {
   readonly holder?: object | undefined
 }
 
@@ -348,6 +360,10 @@ export class PublicQueue<T> implements Queue<T> {
     }
   }
 
+  async listJobs(request: JobsRequest): Promise<JobsPage> {
+    return (await this.#find())?.jobs(request) ?? { jobs: [] }
+  }
+
   async browse(options: BrowseOptions = {}): Promise<Message<T>[]> {
     return this.#browse({ max: checkMax('browseQueue', options, browseMax), selector: checkWhere(options.where) })
   }
@@ -385,9 +401,11 @@ export class PublicQueue<T> implements Queue<T> {
     const { deadLetter } = (await this.counts()).settings
     if (to === deadLetter)
       throw invalidOption('to', `is ${to}, which is the dead-letter queue itself: choose another queue`)
+    if (to !== name) await findDestination(queues, to)
     const dead = await queues.openIfThere(deadLetter as TopicName)
     if (dead === undefined) return 0
-    await queues.create(to)
+    // Dead letters outlive their queue, and their return creates it again.
+    const destination = await queues.create(to)
     const target = {
       topic: queues.senderTo(to),
       group: queueGroup,
@@ -397,7 +415,33 @@ export class PublicQueue<T> implements Queue<T> {
     const targetOf = (headers: Headers) =>
       isFrom({ name, group: queueGroup }, headers) && isChosen(headers) ? target : undefined
     const where = jobId && `"${sendHeaders.job}" = '${jobId.replaceAll("'", "''")}'`
-    return redrive({ dead, targetOf, where, original: queues.original }, max, ids)
+    return redrive({ dead, targetOf, queueOf: () => destination, where, original: queues.original }, max, ids)
+  }
+
+  /** Moves ready messages to another queue. */
+  async move(request: MoveRequest): Promise<Moved> {
+    const to = parseTopic(request.to)
+    await this.#find()
+    return this.#outcomeOf(moveAll(this.#parts, this.name, { ...request, to }), request.max)
+  }
+
+  /** Sends the dead letters that lie in this queue back to their sources. */
+  async redriveToSources({ mayWrite, ...options }: ReturnRequest): Promise<Moved> {
+    const max = checkMax('redrive', options, Number.POSITIVE_INFINITY)
+    const ids = checkIds(options)
+    return this.#outcomeOf(returnToSources(this.#parts, this.name, { max, ids, mayWrite }), max)
+  }
+
+  async #outcomeOf(moving: Promise<number>, max: number): Promise<Moved> {
+    const moved = await movedBy(moving)
+    if (moved.stoppedBy !== undefined || moved.count >= max) return moved
+    const { ready, pausedUntil } = await this.counts()
+    return ready > 0 && pausedUntil !== undefined ? { ...moved, stoppedBy: 'paused' } : moved
+  }
+
+  /** Groups the dead letters that lie in this queue by source and reason. */
+  async deadSummary(): Promise<DeadSummary> {
+    return (await this.#find())?.deadSummary() ?? { groups: [], isComplete: true }
   }
 
   /** Returns the first message with the deduplication id of `own`, which was just sent. That may be `own` itself. */
@@ -415,7 +459,11 @@ export class PublicQueue<T> implements Queue<T> {
       const topic = queues.senderTo(place.name)
       return { topic, group: place.group, headers: () => headersOf(expiryOf(place.name), clock.now()) }
     }
-    return redrive({ dead: await queues.openWithCurrentSettings(name), targetOf, original }, max)
+    const queueOf = (headers: Headers): LogQueue | undefined => {
+      const destination = to === undefined ? placeOf(headers)?.name : parseTopic(to)
+      return destination && queues.logs.open(destination)
+    }
+    return redrive({ dead: await queues.openWithCurrentSettings(name), targetOf, queueOf, original }, max)
   }
 
   /** Returns the queue's message counts. The field `receivers` lists the peers that consume from the queue. */
@@ -443,7 +491,8 @@ export class PublicQueue<T> implements Queue<T> {
     const { receivers: _, ...counts } = await this.counts()
     const name = counts.settings.deadLetter as TopicName
     const dead = queues.rules.catalog.has(name) ? await (await queues.create(name)).counts() : noCounts
-    return { ...counts, dead: dead.records }
+    const own = await new DeadCounts(queues).of(this.name, dead.records)
+    return { ...counts, dead: own ?? dead.records }
   }
 
   async configure(change: QueueRulesChange = {}): Promise<QueueRules> {
@@ -451,6 +500,7 @@ export class PublicQueue<T> implements Queue<T> {
     const checked = checkRulesChange(this.name, change ?? {})
     if (Object.keys(checked).length === 0) await Promise.all([this.#find(), view.refresh()])
     else {
+      await this.#checkRouting(checked)
       await queues.create(this.name, { isFifo: (checked.fifo ?? asked.fifo) === true })
       this.#opened = undefined
       const queue = await this.open()
@@ -459,6 +509,18 @@ export class PublicQueue<T> implements Queue<T> {
     }
     const rules = publicRulesOf(queues.rules.catalog.rulesOf(this.name) ?? noRules)
     return queues.settingsNamed(this.name).type === 'key-shared' ? { ...rules, fifo: true } : rules
+  }
+
+  /** A dead letter that is sent to a missing exchange vanishes. This check creates no queue. */
+  async #checkRouting(change: QueueRulesChange): Promise<void> {
+    const { queues, asked, hasExchange } = this.#parts
+    const { deadLetterExchange: exchange, deadLetterRoute } = change
+    if (typeof deadLetterRoute === 'string' && (await queues.find(this.name)) === undefined)
+      changedRules(noRules, { ...asked, ...change })
+    const present = publicRulesOf(queues.rules.catalog.ownRulesOf(this.name) ?? noRules).deadLetterExchange
+    if (typeof exchange !== 'string' || exchange === present || (await hasExchange(parseTopic(exchange)))) return
+    const sentence = `there is no exchange ${exchange}, so the dead letters would be lost: check the name, or create the exchange first`
+    throw new GrapevineError('NoExchange', sentence, { exchange })
   }
 
   delete(): Promise<void> {
@@ -488,8 +550,8 @@ export class PublicQueue<T> implements Queue<T> {
     return this.#parts.bindings.bind(this.name, exchange, options)
   }
 
-  unbind(exchange: string, options?: BindOptions): Promise<void> {
-    return this.#parts.bindings.unbind(this.name, exchange, options)
+  async unbind(exchange: string, options?: BindOptions): Promise<void> {
+    await this.#parts.bindings.unbind(this.name, exchange, options)
   }
 
   /** The push waits while `user` may not read the queue. */

@@ -1,6 +1,6 @@
 /** Creates, finds, lists and deletes durable queues, and stores the settings that applications ask for. */
 
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, optionError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { awaitedElsewhere, expecting, operatingErrors } from '../../base/tasks.ts'
 import type { CodecName, TopicName } from '../../base/types/common.ts'
@@ -23,6 +23,7 @@ import type { SchemaGate } from '../topic/schema-gate.ts'
 import type { Sender } from '../topic/sender.ts'
 import { controlTopicOf } from '../topic/subscription-start.ts'
 import type { Topics } from '../topic/topics.ts'
+import { DeadCounts } from './dead-counts.ts'
 import type { HeldSends } from './held-sends.ts'
 import type { Bindings, QueuePushes } from './queue.ts'
 import { PublicQueue } from './queue.ts'
@@ -40,6 +41,7 @@ export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   heldSends: HeldSends
   warn(event: { type: 'topic-taken'; topic: TopicName; reason: string }): void
   isTemporary(name: string): boolean
+  hasExchange(name: TopicName): Promise<boolean>
   /** Resolves when a peer that has just started knows the queues of its cluster. */
   registryFetched(): Promise<void>
   pushes(): QueuePushes
@@ -81,6 +83,17 @@ export class Queues {
 
   requireDurable(name: TopicName): void {
     if (!this.rules.catalog.has(name) && this.#options.isTemporary(name)) throw inMemoryError(name)
+  }
+
+  /** Rejects with `InvalidOption` if a queue has the name, or a topic that a new queue would take over. */
+  async requireUnused(name: TopicName): Promise<void> {
+    const { topics, registryFetched, view, isTemporary } = this.#options
+    await registryFetched()
+    await view.lookUp()
+    const isQueue = this.rules.catalog.has(name) || this.#creating.has(name) || isTemporary(name)
+    const isTopic = this.#mayHaveRecords(name) || this.hasDurableReaders(name) || topics.readers.subscribed().has(name)
+    if (isQueue || isTopic)
+      throw optionError('queue', `the ${isQueue ? 'queue' : 'topic'} ${name} exists already: choose another name`)
   }
 
   /** Opens a queue with its existing settings, or with the defaults if it is new. */
@@ -241,8 +254,10 @@ export class Queues {
   async delete(name: TopicName): Promise<void> {
     const { topicRegistry, stored } = this.#options
     if (!this.rules.catalog.has(name) && (await this.find(name)) === undefined) return
+    // A queue that has only settings has put no record into the topic.
+    const hasForeignRecords = !this.logs.has(name) && !stored().has(name) && this.#mayHaveRecords(name)
     await stored().forget(name)
-    if (!(await this.#hasReaders(name))) return topicRegistry.delete(name)
+    if (!hasForeignRecords && !(await this.#hasReaders(name))) return topicRegistry.delete(name)
     const queue = this.logs.open(name)
     // The topic must have its copies of the last publishes.
     if (queue?.log.hadTopic) await queue.announceReader(true)
@@ -262,6 +277,11 @@ export class Queues {
     const { placement } = this.#options
     if (!placement.has(name)) return undefined
     return placement.openedLog(name)?.endOffset ?? -1
+  }
+
+  #mayHaveRecords(topic: TopicName): boolean {
+    const { placement } = this.#options
+    return placement.has(topic) && placement.openedLog(topic)?.records !== 0
   }
 
   /** Counts each client's unsettled messages. A client is the `holder` object that it has passed to `receive`. */
@@ -287,11 +307,21 @@ export class Queues {
       const counting = this.logs.open(name)?.counts(limits.queueCountMs)
       return (await counting?.catch(expecting(...operatingErrors))) ?? {}
     }
+    const deadCounts = new DeadCounts(this)
     const summaryOf = async (name: TopicName): Promise<QueueSummary> => {
       const settings = this.settingsNamed(name)
       const [counts, dead] = await Promise.all([countsOf(name), countsOf(settings.deadLetter as TopicName)])
       const { members = [], records, ready, inFlight = 0, delayed = 0 } = counts
-      return { name, settings, members, records, ready, inFlight, delayed, dead: dead.records }
+      return {
+        name,
+        settings,
+        members,
+        records,
+        ready,
+        inFlight,
+        delayed,
+        dead: await deadCounts.of(name, dead.records),
+      }
     }
     return Promise.all(this.rules.catalog.names().filter(isWanted).slice(0, limits.groupsListedMax).map(summaryOf))
   }

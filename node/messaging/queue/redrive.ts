@@ -3,16 +3,19 @@
  * value or headers. The missing parts are then restored from the original record.
  */
 
+import { singleFlight } from '../../base/async.ts'
 import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import { deadLetterHeaders, recipientHeader } from '../../base/message/headers.ts'
+import { withRouteBeforeDeath } from '../../base/message/deaths.ts'
+import { deadLetterHeaders, recipientHeader, redrivenHeader } from '../../base/message/headers.ts'
 import type { FeedId, Headers, ReceiveOptions, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
 import { isLogFeed, isOwn, isTopicName } from '../../base/wire/topic.ts'
 import type { DeliveredRecord } from '../lending/client/delivered-record.ts'
 import type { LogQueue } from '../lending/client/queue.ts'
 import { headersBeforeDeath, headersWithoutTimes } from '../lending/headers.ts'
-import { queueGroup } from '../lending/settings.ts'
+import { queueGroup, stoppedByFull } from '../lending/settings.ts'
+import { redrivenText } from '../topic/recipient.ts'
 import type { Sender } from '../topic/sender.ts'
 
 /** The maximum number of dead letters that a redrive receives at a time. */
@@ -27,9 +30,17 @@ const redriveWaitMs = 100
 const selectionTriesMax = 100
 
 export interface RedriveParts {
-  dead: { name: TopicName; backend: LogQueue; receive(options: ReceiveOptions): Promise<Letter[]> }
+  dead: {
+    name: TopicName
+    backend: LogQueue
+    receive(options: ReceiveOptions, client: { isMove: true }): Promise<Letter[]>
+  }
   /** Returns the destination of a dead letter, or undefined if this redrive must leave the dead letter alone. */
   targetOf(headers: Headers): Target | Resend | undefined
+  /** Returns the destination if it is a queue. The redrive sends only as much as that queue has room for. */
+  queueOf?(headers: Headers): LogQueue | undefined
+  /** If true, a full destination does not stop the dead letters that go elsewhere. */
+  hasManyTargets?: boolean
   /** A selector that chooses among the dead letters. */
   where?: string | undefined
   /** Builds the error for dead letters that cannot be resent because their original records were removed. */
@@ -50,6 +61,13 @@ export interface Target {
   group: string
   /** Returns headers to add to the record. If this throws, the dead letter is not moved. */
   headers?(): Headers
+  /** For a group: asks for the offset that the group gives to its next record. See `redrivenHeader`. */
+  groupEnd?(): Promise<number | undefined>
+}
+
+export function groupTarget(topic: Sender<Uint8Array>, group: string, queue: LogQueue): Target {
+  // The dead letters of one batch share a request, which begins after they were received.
+  return { topic, group, groupEnd: singleFlight(async () => (await queue.counts()).end) }
 }
 
 export interface Place {
@@ -59,47 +77,110 @@ export interface Place {
 
 export type Letter = DeliveredRecord<Uint8Array>
 
-export async function redrive(parts: RedriveParts, asked: number, ids?: readonly string[]): Promise<number> {
-  const { dead, where } = parts
-  const chosen = ids && new Set(ids)
-  const max = Math.min(asked, chosen?.size ?? asked)
-  /**
-   * The dead letters of other queues, and those that are not chosen. They stay in flight until the redrive ends, so
-   * that the loop below does not receive them again.
-   */
-  const foreign: Letter[] = []
-  const lost: Letter[] = []
-  const isOurs = (headers: Headers) => parts.targetOf(headers) !== undefined
-  let moved = 0
-  let triesLeft = where === undefined ? 0 : selectionTriesMax
-  try {
-    while (moved < max && foreign.length < foreignMax && (await dead.backend.has(isOurs))) {
-      const count = chosen === undefined ? Math.min(redriveMax, max - moved) : redriveMax
-      const letters = await dead.receive({ max: count, waitMs: redriveWaitMs, where })
-      if (letters.length === 0 && triesLeft-- === 0) break
-      const ours: Letter[] = []
-      const sending: Promise<boolean>[] = []
-      for (const letter of letters) {
-        const isChosen = chosen === undefined || (chosen.has(letter.id) && moved + ours.length < max)
-        const target = isChosen ? parts.targetOf(letter.headers) : undefined
-        if (target === undefined) foreign.push(letter)
-        else sending.push(resend(parts, letter, target))
-        if (target !== undefined) ours.push(letter)
-      }
-      const sent = await Promise.allSettled(sending)
-      const failures = sent.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []))
-      const missing = ours.filter((_, i) => (sent[i] as PromiseFulfilledResult<boolean>).value === false)
-      lost.push(...missing)
-      moved += ours.length - failures.length - missing.length
-      if (failures.length > 0 && failures.length === ours.length) throw failures[0]
-      // Stop after a timeout. The record may have been stored despite the timeout, so resending it could duplicate it.
-      if (failures.some((error) => isError(error, 'ConfirmTimeout'))) break
-    }
-  } finally {
-    for (const letter of [...foreign, ...lost]) letter.returnUnused()
+/** Resolves with the number of moved messages. Rejects with `QueueTooLong` if a destination had no room for all. */
+export function redrive(parts: RedriveParts, asked: number, ids?: readonly string[]): Promise<number> {
+  return new Redrive(parts, asked, ids && new Set(ids)).run()
+}
+
+interface Move {
+  readonly letter: Letter
+  readonly target: Target | Resend
+}
+
+class Redrive {
+  readonly #parts: RedriveParts
+  readonly #chosen: ReadonlySet<string> | undefined
+  readonly #max: number
+  /** The dead letters that are not moved. They stay in flight until the end, so that they are not received again. */
+  readonly #skipped = new Set<Letter>()
+  readonly #lost: Letter[] = []
+  /** The destinations that have no room. */
+  readonly #full = new Set<string>()
+  #moved = 0
+  #isStopped = false
+
+  constructor(parts: RedriveParts, asked: number, chosen: ReadonlySet<string> | undefined) {
+    this.#parts = parts
+    this.#chosen = chosen
+    this.#max = Math.min(asked, chosen?.size ?? asked)
   }
-  if (lost.length > 0 && moved < max) throw parts.lostError?.(lost, moved) ?? valuesLost(parts, lost, moved)
-  return moved
+
+  async run(): Promise<number> {
+    try {
+      await this.#moveAll()
+    } finally {
+      for (const letter of [...this.#skipped, ...this.#lost]) letter.returnUnused()
+    }
+    const moved = this.#moved
+    const lost = this.#lost
+    const [full] = this.#full
+    if (moved >= this.#max) return moved
+    if (full !== undefined) throw stoppedByFull(full, moved)
+    if (lost.length > 0) throw this.#parts.lostError?.(lost, moved) ?? valuesLost(this.#parts, lost, moved)
+    return moved
+  }
+
+  async #moveAll(): Promise<void> {
+    const { dead, where } = this.#parts
+    const isOurs = (headers: Headers): boolean => this.#targetOf(headers) !== undefined
+    const mayGoOn = (): boolean => !this.#isStopped && this.#moved < this.#max && this.#skipped.size < foreignMax
+    let triesLeft = where === undefined ? 0 : selectionTriesMax
+    while (mayGoOn() && (await dead.backend.has(isOurs))) {
+      const max = this.#chosen === undefined ? Math.min(redriveMax, this.#max - this.#moved) : redriveMax
+      const letters = await dead.receive({ max, waitMs: redriveWaitMs, where }, { isMove: true })
+      if (letters.length === 0 && triesLeft-- === 0) return
+      await this.#moveBatch(letters)
+    }
+  }
+
+  #targetOf(headers: Headers): Target | Resend | undefined {
+    const isFull = this.#full.size > 0 && this.#full.has(this.#parts.queueOf?.(headers)?.name ?? '')
+    return isFull ? undefined : this.#parts.targetOf(headers)
+  }
+
+  async #moveBatch(letters: readonly Letter[]): Promise<void> {
+    const moves: Move[] = []
+    for (const letter of letters) {
+      const isChosen = this.#chosen?.has(letter.id) !== false && this.#moved + moves.length < this.#max
+      const target = isChosen ? this.#targetOf(letter.headers) : undefined
+      this.#skipped.add(letter)
+      if (target !== undefined) moves.push({ letter, target })
+    }
+    const byQueue = Map.groupBy(moves, ({ letter }) => this.#parts.queueOf?.(letter.headers))
+    const sent = await Promise.allSettled(Array.from(byQueue, ([queue, own]) => this.#sendTo(queue, own)))
+    const failures: unknown[] = []
+    for (const each of sent) {
+      if (each.status === 'rejected') throw each.reason
+      failures.push(...each.value)
+    }
+    const refusal = failures.find((error) => isError(error, 'QueueTooLong'))
+    if (refusal !== undefined) this.#full.add(refusal.data.queue)
+    else if (failures.length > 0 && failures.length === moves.length) throw failures[0]
+    // The record may have been stored despite a timeout, so resending it could duplicate it.
+    const hasTimedOut = failures.some((error) => isError(error, 'ConfirmTimeout'))
+    this.#isStopped = hasTimedOut || refusal !== undefined || (this.#full.size > 0 && !this.#parts.hasManyTargets)
+  }
+
+  /** Sends the dead letters that fit, and resolves with the failures. Rejects if the queue does not tell its room. */
+  #sendTo(queue: LogQueue | undefined, moves: readonly Move[]): Promise<unknown[]> {
+    if (queue === undefined || (queue.settings.maxLength ?? queue.settings.maxBytes) === undefined)
+      return this.#send(moves)
+    return queue.moves.run(async () => {
+      const count = await queue.countFitting(moves.map(({ letter }) => letter.value.length))
+      if (count < moves.length) this.#full.add(queue.name)
+      return this.#send(moves.slice(0, count))
+    })
+  }
+
+  async #send(moves: readonly Move[]): Promise<unknown[]> {
+    const send = async ({ letter, target }: Move): Promise<void> => {
+      this.#skipped.delete(letter)
+      if (await resend(this.#parts, letter, target)) this.#moved++
+      else this.#lost.push(letter)
+    }
+    const sent = await Promise.allSettled(moves.map(send))
+    return sent.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []))
+  }
 }
 
 /** Returns the source of a dead letter, or undefined for a record that was sent directly to the dead-letter queue. */
@@ -141,12 +222,20 @@ async function publish(parts: RedriveParts, letter: Letter, target: Target): Pro
   const { value, key } = record
   // Address the record to one group, so that the other groups on the topic do not receive it a second time.
   const headers: Headers = {
-    ...record.headers,
+    ...withRouteBeforeDeath(record.headers ?? {}, letter.headers),
     ...(target.group !== queueGroup && { [recipientHeader]: target.group }),
     ...target.headers?.(),
   }
-  const timeoutMs = limits.confirmTimeoutMs
-  await target.topic.publish(value, { ...(key !== undefined && { key }), headers, timeoutMs })
+  const options = { ...(key !== undefined && { key }), headers, timeoutMs: limits.confirmTimeoutMs }
+  const groupEnd = await target.groupEnd?.()
+  const mark = groupEnd === undefined ? undefined : { [redrivenHeader]: redrivenText(groupEnd, letter.headers) }
+  try {
+    await target.topic.publish(value, { ...options, headers: { ...headers, ...mark } })
+  } catch (error) {
+    // The mark only prevents a duplicate, so it must not keep a record with large headers from returning.
+    if (mark === undefined || !isError(error, 'RecordTooLarge')) throw error
+    await target.topic.publish(value, options)
+  }
   return true
 }
 

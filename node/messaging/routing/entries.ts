@@ -112,6 +112,13 @@ export function bindingEntryOf(
   return `${bindingEntries}${to}/${name}/${source}/${printOf(about + label)}`
 }
 
+/** Compares two bindings of a headers exchange, without the types of their values. */
+export function hasSameTexts(one: CheckedBinding, other: CheckedBinding): boolean {
+  const textOf = ({ route, match = 'all', headers = {}, label }: CheckedBinding): string =>
+    JSON.stringify([route, match, label, Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1))])
+  return textOf(one) === textOf(other)
+}
+
 export function printOf(text: string): string {
   return Buffer.from(sha256(Buffer.from(text))).toString('hex', 0, 8)
 }

@@ -6,6 +6,7 @@
  * Topic and direct exchanges use a trie and a map. The other types examine every binding.
  */
 
+import { optionError } from '../../base/errors.ts'
 import type { TypedBindOptions } from '../../base/message/properties.ts'
 import type { Random } from '../../base/ports.ts'
 import type {
@@ -19,6 +20,7 @@ import type {
   TopicName,
 } from '../../base/types.ts'
 import { invalidOption } from '../../base/validate.ts'
+import { predeclared } from '../../base/wire/exchange.ts'
 import { nameOf, namespaceOf, storedNameOf } from '../../base/wire/namespace.ts'
 import { parseTopic } from '../../base/wire/topic.ts'
 import type { Work } from '../../base/wire/work.ts'
@@ -46,6 +48,7 @@ import {
   exchangeValueOf,
   existenceIn,
   goneExchangeEntries,
+  hasSameTexts,
   isLasting,
   type PeerDestination,
   picksOne,
@@ -156,6 +159,14 @@ export class Routing {
     return this.#table.settings(exchange)
   }
 
+  /** Asks the cluster before it denies. A predeclared exchange exists even before its first use. */
+  async has(exchange: TopicName): Promise<boolean> {
+    if (predeclared.has(nameOf(exchange))) return true
+    await this.#meet()
+    if (this.settings(exchange) === undefined) await this.#options.view.barrier()
+    return this.settings(exchange) !== undefined
+  }
+
   flags(exchange: TopicName): ExchangeFlags | undefined {
     return this.#table.flags(exchange)
   }
@@ -247,10 +258,18 @@ export class Routing {
       name,
       publish: (value, asked) => this.#publishing.publish(name, codecOf(codec), value, asked),
       bind: (source, asked) => this.#bind(itself, source, asked),
-      unbind: (source, asked) => this.#unbind(itself, source, asked),
+      unbind: async (source, asked) => {
+        await this.#unbind(itself, source, asked)
+      },
       configure: async (change = {}) => this.#setAlternate(name, checkExchangeChange(change).alternate),
-      delete: () => this.delete(name),
+      delete: () => this.#deleteUnlessPredeclared(name),
     }
+  }
+
+  async #deleteUnlessPredeclared(name: TopicName): Promise<void> {
+    if (!predeclared.has(nameOf(name))) return this.delete(name)
+    const sentence = `exchange ${nameOf(name)} is predeclared by AMQP, and cannot be deleted: remove its bindings instead`
+    throw optionError('exchange', sentence)
   }
 
   /** Sets the alternate exchange. `null` removes it, and undefined leaves it unchanged. */
@@ -319,7 +338,7 @@ export class Routing {
     await this.#put(entry, binding, after)
   }
 
-  async #unbind(destination: Destination, source: string, options: TypedBindOptions = {}): Promise<void> {
+  async #unbind(destination: Destination, source: string, options: TypedBindOptions = {}): Promise<boolean> {
     const { entry, binding } = await this.#bindingOf(destination, source, options)
     const [table, { route, label }] = [this.#table, binding]
     const alike = (lacks: 'types' | 'label') => {
@@ -331,8 +350,13 @@ export class Routing {
     if (label === undefined && found.size === 0)
       for (const each of table.bindingsTo(destination))
         if (each.label && each.source === source && each.route === route) found.add(each)
+    // Only AMQP gives header values a type, so other callers name a typed binding by its texts.
+    if (binding.types === undefined && binding.headers !== undefined && found.size === 0)
+      for (const each of table.bindingsTo(destination))
+        if (each.source === source && hasSameTexts(each, binding)) found.add(each)
     for (const each of found) await this.#put(each.entry, undefined, 0)
     await this.autoDeletion.done()
+    return found.size > 0
   }
 
   async #temporaryEntry({ name }: TemporaryQueue, source: string, options: TypedBindOptions = {}) {

@@ -180,6 +180,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     policies,
     steady: host.clock,
     bindings: routing.queues,
+    hasExchange: (name) => routing.has(name),
     isTemporary: (name) => temporary.has(name),
     registryFetched,
     onDead: (...dead) => deadLetters.send(...dead),

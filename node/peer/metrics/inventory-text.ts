@@ -60,7 +60,7 @@ function queueText({ queues }: Snapshot['inventory'], { ofQueue }: LinkSources):
     gauge('queue_consumers', 'Consumers of a queue', ({ consumers }) => consumers.length),
     gauge('queue_copies', 'Running replicas of a queue', ({ copies }) => copies),
     gauge('queue_rate', 'Messages per second, by event', ({ rates }) => by('event', rates)),
-    gauge('queue_dead_letters', 'Messages in the dead-letter queue of a queue', ({ deadLetters }) => deadLetters),
+    gauge('queue_dead_letters', 'Messages of a queue in its dead-letter queue', ({ deadLetters }) => deadLetters),
     gauge('queue_max_length', 'The length limit of a queue', ({ maxLength }) => maxLength),
     gauge('queue_holds_dead_letters', '1 for a dead-letter queue', (queue) => queue.holdsDeadLetters || undefined),
     gauge('queue_linked', '1 if a link forwards a queue', (queue) => ofQueue(queue) !== undefined || undefined),

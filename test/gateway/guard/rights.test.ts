@@ -34,7 +34,6 @@ test('a commit, a schedule and a binding create a queue only with the permission
     ['exchange/bind', { exchange: 'all', to: 'queue', name: 'c' }],
     ['subject/bind', { queue: 'd', filter: 'a' }],
     ['log/bind', { log: 'events', queue: 'e' }],
-    ['queue/redrive', { queue: 'jobs', options: {}, to: 'f' }],
     ['group/seek', { topic: 'news', group: 'readers', options: { deadLetter: 'g' }, to: 'latest' }],
   ]) {
     await peer.users.setQuota('/', { maxQueues })

@@ -27,14 +27,16 @@ test('a consumer can still acknowledge what it had before a seek, and nothing co
   }))
 
 test('if a member is asked for several seeks at once, the last one wins', () =>
-  simulate({ peers: 1 }, async ({ peers: [a] }) => {
+  simulate({ peers: 1 }, async (world) => {
+    const [a] = world.peers
     const group = topicOf(a).group('work')
     await topicOf(a).publishMany(numbers(5))
+    await world.sleep(61_000)
     const lagAfter = async (...to: GroupPosition[]) => {
       await Promise.all(to.map((position) => group.seek(position)))
       return (await group.status()).lag
     }
-    const later = new Date(Date.now() + 60_000)
+    const later = new Date(Date.now() - 1_000)
     assert.is(await lagAfter(later, 'earliest'), 5)
     assert.is(await lagAfter('earliest', later), 0)
     assert.is(await lagAfter(later, 'earliest', 'latest', 'earliest'), 5)

@@ -14,6 +14,8 @@ test('dead letters are moved to another queue', () =>
     for (const record of await jobs.receive({ max: 3, waitMs: 5_000 })) await record.nack()
     assert.is((await refusal(jobs.redrive({ to: 'jobs.dead' }))).code, 'InvalidOption')
     assert.is((await refusal(jobs.redrive({ to: 'a b' }))).code, 'InvalidTopic')
+    assert.is((await refusal(jobs.redrive({ to: 'second.chance' }))).code, 'InvalidOption')
+    await a.queue('second.chance').configure({ maxReceives: 3 })
     assert.is(await b.queue('jobs').redrive({ to: 'second.chance', max: 2 }), 2)
     const moved = await a.queue<number>('second.chance').receive({ max: 10, waitMs: 5_000 })
     assert.is(moved.length, 2)

@@ -82,12 +82,13 @@ export const exchangeApi = {
     body: bindBody,
   },
   'POST /v1/exchange/unbind': {
-    summary: 'Removes the binding with these options, if there is one.',
+    summary: 'Removes the binding with these options. `isRemoved` is false if there was none.',
     needs: binds,
     body: bindBody,
+    answers: answer<{ isRemoved: boolean }>('{ isRemoved }'),
   },
   'POST /v1/exchange/delete': {
-    summary: 'Deletes an exchange and its bindings on all peers.',
+    summary: 'Deletes an exchange and its bindings on all peers. A predeclared exchange is refused.',
     needs: on('configure', 'exchange'),
     body: exchangeRef,
   },

@@ -14,7 +14,7 @@ import type {
   QueueSummary,
   Receipt,
 } from '../../../base/types.ts'
-import { browseMax } from '../broker.ts'
+import { browseMax, type DeadSummary, type JobsPage, type Moved } from '../broker.ts'
 import type { Failure } from '../failures.ts'
 import type { QueueRecordJson } from '../record-json.ts'
 import { publishedValue } from '../value.ts'
@@ -42,7 +42,13 @@ const settleBody = queueRef.extend({
   progress: z.unknown().optional(),
   result: z.unknown().optional(),
 })
-const jobRef = queueRef.extend({ options: options.default({}), id: z.string().min(1).max(1_024) })
+const plainRef = queueRef.extend({ options: options.default({}) })
+const jobRef = plainRef.extend({ id: z.string().min(1).max(1_024) })
+const jobsBody = plainRef.extend({
+  state: z.enum(['waiting', 'waiting-children', 'delayed', 'active', 'completed', 'failed', 'cancelled']),
+  from: z.int().min(0).default(0),
+  max: z.int().min(1).max(limits.jobsListedMax).default(browseMax),
+})
 const redriveBody = queueRef.extend({
   max: z.number().optional(),
   to: z.string().optional(),
@@ -81,6 +87,10 @@ export interface BrowsedJson {
   /** The offset at which the next page begins. Undefined on the last page. */
   next?: number
 }
+
+const moved = answer<Moved>(
+  '{ count, stoppedBy }. `stoppedBy` is `full` if a destination had no room for the rest, or `paused` if a consumer has paused the source',
+)
 
 /** A push reads the queue, and with its secret a user could forge the queue's messages. */
 export const setsPush: Rule = all(on('read', 'queue'), on('write', 'queue'), on('configure', 'queue'))
@@ -127,6 +137,15 @@ export const queueApi = {
       '{ status, keepsResults }, without `status` if the queue does not know the job',
     ),
   },
+  'POST /v1/queue/jobs': {
+    summary:
+      'Lists the jobs with an id that are in `state`, oldest first. If the answer has `next`, ask again with that as `from`.',
+    needs: onQueue('read'),
+    isRoutine: true,
+    delivers: true,
+    body: jobsBody,
+    answers: answer<JobsPage>('{ jobs, next }'),
+  },
   'POST /v1/queue/job/children': {
     summary: 'Lists the children of a job that have ended. If the answer has `next`, ask again with that as `from`.',
     needs: onQueue('read'),
@@ -158,13 +177,26 @@ export const queueApi = {
   },
   'POST /v1/queue/redrive': {
     summary:
-      'Moves the dead letters of a queue back to that queue, or to the queue `to`. `ids` chooses some, each as `FEED/INDEX`.',
-    needs: all(onQueue('read'), ({ queue, to = queue }, permit) => {
-      permit.require('write', to)
-      permit.requireTarget(to)
-    }),
+      'Moves the dead letters of a queue back to that queue, or to the existing queue `to`. `ids` chooses some, each as `FEED/INDEX`.',
+    needs: all(onQueue('read'), ({ queue, to = queue }, permit) => permit.require('write', to)),
     body: redriveBody,
-    answers: answer<{ count: number }>('{ count }'),
+    answers: moved,
+  },
+  'POST /v1/queue/redrive-to-source': {
+    summary:
+      'Moves the dead letters that lie in `queue` back to the durable queue or the group on a topic that each came from. A dead letter stays if its source is gone, or if the user may not write to it.',
+    needs: onQueue('read'),
+    body: plainRef.extend({ max: z.number().optional(), ids: z.array(z.string()).optional() }),
+    answers: moved,
+  },
+  'POST /v1/queue/dead-summary': {
+    summary: 'Counts the dead letters that lie in `queue`, by source and reason.',
+    needs: onQueue('read'),
+    isRoutine: true,
+    body: plainRef,
+    answers: answer<DeadSummary>(
+      '{ groups, isComplete }. `isComplete` is false if the groups cover only the oldest messages of a long queue',
+    ),
   },
   'POST /v1/queue/purge': {
     summary: 'Removes all messages from a queue. With `keepInFlight`, messages that are in flight remain.',
@@ -173,11 +205,12 @@ export const queueApi = {
     answers: answer<{ count: number }>('{ count }'),
   },
   'POST /v1/queue/configure': {
-    summary: 'Changes the rules that are named in `change`, and returns all rules of the queue.',
+    summary:
+      'Changes the rules that are named in `change`, and returns all rules of the queue. With `isNew`, creates the queue, and fails if a queue or a topic in use has the name.',
     needs: all(choosesDeadLetters('queue', 'change'), (input, permit) =>
-      onQueue(isEmpty(input.change) ? 'see' : 'configure')(input, permit),
+      onQueue(isEmpty(input.change) && !input.isNew ? 'see' : 'configure')(input, permit),
     ),
-    body: queueRef.extend({ change: given<QueueRulesChange>().default({}) }),
+    body: queueRef.extend({ change: given<QueueRulesChange>().default({}), isNew: z.boolean().optional() }),
     answers: answer<QueueRules>('QueueRules'),
   },
   'POST /v1/queue/delete': {
@@ -215,7 +248,7 @@ export const queueApi = {
     summary: 'Creates a queue unless it exists. Call this before sending to a queue through `/v1/publish`.',
     needs: onQueue('write'),
     isRoutine: true,
-    body: queueRef.extend({ options: options.default({}) }),
+    body: plainRef,
     answers: answer<{ fifo: boolean }>('{ fifo }'),
   },
   'POST /v1/queue/stats': {
@@ -233,9 +266,10 @@ export const queueApi = {
     answers: answer<Receipt>('Receipt'),
   },
   'POST /v1/queue/move': {
-    summary: 'Moves up to `max` ready messages to another queue. Repeat the request until the count is 0.',
-    needs: all(onQueue('read'), onQueue('write', 'to')),
+    summary:
+      'Moves up to `max` ready messages to an existing queue, even from a paused queue. Repeat the request until the count is 0, or the answer has `stoppedBy`.',
+    needs: all(onQueue('read'), on('write', 'to')),
     body: moveBody,
-    answers: answer<{ count: number }>('{ count }'),
+    answers: moved,
   },
 } satisfies Definitions

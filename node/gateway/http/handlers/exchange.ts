@@ -6,11 +6,13 @@ import type { ApiBroker } from '../broker.ts'
 import type { Body, Handlers } from '../route.ts'
 import { valueBytes } from '../value.ts'
 
-export function exchangeHandlers({ peer, bindings }: ApiBroker): Handlers<typeof exchangeApi> {
+export function exchangeHandlers({ peer, bindings, exchangeBindings }: ApiBroker): Handlers<typeof exchangeApi> {
   const exchangeOf = (name: string) => peer.exchange<Uint8Array>(name, { codec: 'bytes' })
-  const change = async (act: 'bind' | 'unbind', { exchange, to, name, options }: Body<'POST /v1/exchange/bind'>) => {
-    if (to === 'queue') await bindings[act](parseTopic(name), exchange, options)
-    else await (await exchangeOf(name))[act](exchange, options)
+  const bindingsOf = async ({ to, name }: Body<'POST /v1/exchange/bind'>): Promise<ApiBroker['bindings']> => {
+    if (to === 'queue') return bindings
+    // Rejects with `NoExchange`.
+    await exchangeOf(name)
+    return exchangeBindings
   }
   return {
     'GET /v1/exchanges': () => peer.exchanges(),
@@ -20,8 +22,11 @@ export function exchangeHandlers({ peer, bindings }: ApiBroker): Handlers<typeof
       const { exchange, value, encoding, options } = body
       return (await exchangeOf(exchange)).publish(valueBytes(value, encoding), options)
     },
-    'POST /v1/exchange/bind': ({ body }) => change('bind', body),
-    'POST /v1/exchange/unbind': ({ body }) => change('unbind', body),
+    'POST /v1/exchange/bind': async ({ body }) =>
+      (await bindingsOf(body)).bind(parseTopic(body.name), body.exchange, body.options),
+    'POST /v1/exchange/unbind': async ({ body }) => ({
+      isRemoved: await (await bindingsOf(body)).unbind(parseTopic(body.name), body.exchange, body.options),
+    }),
     'POST /v1/exchange/delete': async ({ body }) => (await exchangeOf(body.exchange)).delete(),
     'POST /v1/exchanges/import': async ({ body }) => {
       const { importDefinitions } = await import('../../rabbitmq/import.ts')

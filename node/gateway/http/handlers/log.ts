@@ -1,7 +1,7 @@
 /** Handles the routes for logs and their groups. */
 import type { LogTarget } from '../../../base/types.ts'
 import type { logApi } from '../api/log.ts'
-import type { ApiBroker } from '../broker.ts'
+import type { ApiBroker, BrokerLogGroup } from '../broker.ts'
 import { searchLog } from '../log-search.ts'
 import { deadLettersJsonOf } from '../record-json.ts'
 import type { Body, Handlers } from '../route.ts'
@@ -10,6 +10,10 @@ import { base64Of, valueBytes } from '../value.ts'
 export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
   const groupOf = ({ log, group, deadLetter }: Body<'POST /v1/log/group/dead'>) =>
     broker.log(log).group(group, { ...(deadLetter !== undefined && { deadLetter }) })
+  const unownedGroupOf = async ({ log, group }: Body<'POST /v1/log/group/delete'>): Promise<BrokerLogGroup> => {
+    await broker.requireUnowned({ kind: 'log-group', source: log, name: group })
+    return broker.log(log).group(group)
+  }
   return {
     'GET /v1/logs': () => broker.peer.logs(),
     'POST /v1/log/create': ({ body: { log, options, codec } }) => broker.log(log, options).create(codec),
@@ -29,12 +33,9 @@ export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
     'POST /v1/log/configure': ({ body }) => broker.log(body.log).configure(body.settings, body.codec),
     'GET /v1/log': ({ query }) => broker.log(query.log).status(),
     'GET /v1/log/group': ({ query: { log, group } }) => broker.log(log).group(group).status(),
-    'POST /v1/log/group/seek': ({ body: { log, group, to, partition } }) =>
-      broker
-        .log(log)
-        .group(group)
-        .seek(to, { ...(partition !== undefined && { partition }) }),
-    'POST /v1/log/group/delete': ({ body: { log, group } }) => broker.log(log).group(group).delete(),
+    'POST /v1/log/group/seek': async ({ body: { to, partition, ...group } }) =>
+      (await unownedGroupOf(group)).seek(to, { ...(partition !== undefined && { partition }) }),
+    'POST /v1/log/group/delete': async ({ body }) => (await unownedGroupOf(body)).delete(),
     'POST /v1/log/group/dead': async ({ body: { max, ...group } }) =>
       deadLettersJsonOf(await groupOf(group).deadLetters({ ...(max !== undefined && { max }) })),
     'POST /v1/log/group/redrive': async ({ body: { max, ids, ...group } }) => ({

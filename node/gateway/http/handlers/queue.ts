@@ -2,26 +2,31 @@
 import type { FastifyReply } from 'fastify'
 import { limits } from '../../../base/limits.ts'
 import { namespaceOf } from '../../../base/wire/namespace.ts'
-import { parseTopic } from '../../../base/wire/topic.ts'
+import { isTopicName, parseTopic } from '../../../base/wire/topic.ts'
 import { hasLeft } from '../../kit/stalls.ts'
 import type { Served } from '../../served.ts'
+import { on } from '../api/need.ts'
 import { type queueApi, setsPush } from '../api/queue.ts'
-import { type ApiBroker, type BrokerRecord, returnUnused } from '../broker.ts'
+import { type ApiBroker, type BrokerQueue, type BrokerRecord, type Moved, movedBy, returnUnused } from '../broker.ts'
+import type { Caller } from '../caller.ts'
 import { packReceived } from '../delivery-frame.ts'
-import { badRequest, type Failure, failureOf } from '../failures.ts'
+import { type Failure, failureOf } from '../failures.ts'
 import { frameType } from '../frame.ts'
 import { countFitting, jsonOf, type QueueRecordJson } from '../record-json.ts'
 import type { Body, Handlers } from '../route.ts'
 import { valueBytes } from '../value.ts'
 
-/** When messages are moved to another queue, this many are received and resent at a time. */
-const partRecords = 100
-
 export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeof queueApi> {
   const queueOf = ({ queue, options }: Body<'POST /v1/queue/stats'>) => broker.queue(queue, options)
   return {
-    'GET /v1/queues': ({ query, request: { apiCaller } }) =>
-      broker.queues((name) => name === (query.name ?? name) && apiCaller.sees(namespaceOf(name))),
+    'GET /v1/queues': async ({ query, request: { apiCaller } }) => {
+      const isWanted = (name: string): boolean => name === (query.name ?? name) && apiCaller.sees(namespaceOf(name))
+      const durable = await broker.queues(isWanted)
+      const { name = '' } = query
+      if (durable.length > 0 || !isTopicName(name) || !isWanted(name)) return durable
+      const temporary = await broker.temporarySummary(name)
+      return temporary === undefined ? [] : [temporary]
+    },
     'POST /v1/queue/receive': async ({ query, body, request, reply, recheck }) => {
       const { max, waitMs, runs, where } = body
       const connection = served.connectionOf(request.raw, request.apiCaller.account?.name)
@@ -68,6 +73,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       recheck()
       return answer
     },
+    'POST /v1/queue/jobs': ({ body: { queue, options, ...request } }) => broker.queue(queue, options).listJobs(request),
     'POST /v1/queue/job/children': ({ body }) => queueOf(body).jobs.children(body.id, body.from),
     'POST /v1/queue/job/cancel': async ({ body }) => ({ isCancelled: await queueOf(body).job(body.id).cancel() }),
     'POST /v1/queue/job/retry': async ({ body }) => ({ isRetried: await queueOf(body).job(body.id).retry() }),
@@ -79,13 +85,19 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
       const mayBeMore = shown.length < found.length || shown.length >= max
       return { records: shown.map(jsonOf), ...(last && mayBeMore && { next: last.offset + 1 }) }
     },
-    'POST /v1/queue/redrive': async ({ body }) => ({
-      count: await queueOf(body).redrive({ max: body.max, to: body.to, ids: body.ids }),
-    }),
+    'POST /v1/queue/redrive': ({ body }) =>
+      movedBy(queueOf(body).redrive({ max: body.max, to: body.to, ids: body.ids })),
+    'POST /v1/queue/redrive-to-source': ({ body, request }) => redriveToSources(queueOf(body), body, request.apiCaller),
+    'POST /v1/queue/dead-summary': ({ body }) => queueOf(body).deadSummary(),
     'POST /v1/queue/purge': async ({ body, request }) => ({
       count: await queueOf(body).purge({ keepInFlight: body.keepInFlight }, () => !hasLeft(request.raw)),
     }),
-    'POST /v1/queue/configure': ({ body }) => queueOf(body).configure(body.change),
+    'POST /v1/queue/configure': async ({ body }) => {
+      if (!body.isNew) return queueOf(body).configure(body.change)
+      await broker.requireUnusedName(parseTopic(body.queue))
+      // An empty change would only read.
+      return queueOf(body).configure({ paused: null, ...body.change })
+    },
     'POST /v1/queue/delete': ({ body }) => broker.queue(body.queue, {}).delete(),
     'POST /v1/queue/push': ({ body, request }) => queueOf(body).push(body.url, body.push, request.apiCaller.pushOwner),
     'GET /v1/queue/push': async ({ query, request }) => {
@@ -100,7 +112,7 @@ export function queueHandlers(broker: ApiBroker, served: Served): Handlers<typeo
     'POST /v1/queue/stats': ({ body }) => queueOf(body).stats(),
     'POST /v1/queue/send': ({ body: { queue, options, value, encoding, ...how } }) =>
       broker.queue(queue, options).send(valueBytes(value, encoding), how),
-    'POST /v1/queue/move': async ({ body, recheck }) => ({ count: await move(broker, body, recheck) }),
+    'POST /v1/queue/move': ({ body, recheck }) => queueOf(body).move({ to: body.to, max: body.max, recheck }),
   }
 }
 
@@ -137,39 +149,20 @@ function receivedJsonOf(record: BrokerRecord): QueueRecordJson {
   return { ...jsonOf(record), receipt, attempt, fencingToken, firstReceivedAt }
 }
 
-/**
- * Moves messages to the queue `to`, and returns how many were moved. Each message is sent to the destination before it
- * is acknowledged in the source queue. A crash between the two steps leaves the message in both queues.
- */
-async function move(
-  broker: ApiBroker,
-  { queue, options, to, max }: Body<'POST /v1/queue/move'>,
-  recheck: () => void,
-): Promise<number> {
-  if (to === queue) throw badRequest('a queue cannot be moved to itself')
-  const from = broker.queue(queue, options)
-  const target = broker.queue(to, {})
-  const isFifo = (await target.open()).settings.type === 'key-shared'
-  const resend = async (record: BrokerRecord) => {
-    // A FIFO queue requires a message group for every message.
-    const groupId = isFifo ? (record.key ?? record.id) : undefined
-    try {
-      await target.send(record.value, { headers: record.headers, ...(groupId !== undefined && { groupId }) })
-    } catch (error) {
-      returnUnused(record)
-      throw error
-    }
-    await record.ack()
+/** Dead letters stay if the caller may not write to their source. If nothing else was moved, the caller learns why. */
+async function redriveToSources(
+  queue: BrokerQueue,
+  { max, ids }: Body<'POST /v1/queue/redrive-to-source'>,
+  caller: Caller,
+): Promise<Moved> {
+  const writes = on('write', 'source')
+  const refused = new Set<string>()
+  const mayWrite = (source: string): boolean => {
+    if (!refused.has(source) && !caller.meets(writes, { source })) refused.add(source)
+    return !refused.has(source)
   }
-  let count = 0
-  while (count < max) {
-    const records = await from.receive({ max: Math.min(partRecords, max - count) })
-    if (records.length === 0) break
-    requireStill(recheck, records)
-    const moved = await Promise.allSettled(records.map(resend))
-    count += moved.filter(({ status }) => status === 'fulfilled').length
-    const failed = moved.find((each) => each.status === 'rejected')
-    if (failed !== undefined) throw failed.reason
-  }
-  return count
+  const moved = await queue.redriveToSources({ max, ids, mayWrite })
+  const [source] = refused
+  if (moved.count === 0 && moved.stoppedBy === undefined && source !== undefined) caller.check(writes, { source })
+  return moved
 }

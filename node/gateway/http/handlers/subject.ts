@@ -1,5 +1,6 @@
 /** Handles the routes for subjects. */
 
+import { defaultNamespace } from '../../../base/wire/namespace.ts'
 import type { subjectApi } from '../api/subject.ts'
 import type { ApiBroker } from '../broker.ts'
 import { failureOf } from '../failures.ts'
@@ -25,9 +26,10 @@ export function subjectHandlers(broker: ApiBroker): Handlers<typeof subjectApi> 
     'POST /v1/subject/retained': async ({ body: { namespace, filter, max } }) =>
       (await subjectsOf(broker, namespace).retained(filter, { max })).map(jsonOf),
     'GET /v1/subject/subscribers': ({ query }) => subjectsOf(broker, query.namespace).subscribers(),
-    'POST /v1/subject/delete-subscriber': async ({ body }) => ({
-      deleted: await subjectsOf(broker, body.namespace).deleteSubscriber(body.name),
-    }),
+    'POST /v1/subject/delete-subscriber': async ({ body: { namespace = defaultNamespace, name } }) => {
+      await broker.requireUnowned({ kind: 'session', namespace, name })
+      return { deleted: await subjectsOf(broker, namespace).deleteSubscriber(name) }
+    },
     'GET /v1/subject/bindings': ({ query }) => subjectsOf(broker, query.namespace).bindings(),
     'POST /v1/subject/bind': ({ body: { namespace, queue, filter, where } }) =>
       subjectsOf(broker, namespace).bind(queue, filter, { where }),

@@ -14,7 +14,10 @@ export function topicHandlers(broker: ApiBroker): Handlers<typeof topicApi> {
     'POST /v1/topic/settings': ({ body }) => broker.topic(body.topic).settings(),
     'POST /v1/topic/configure': ({ body }) => broker.topic(body.topic).configure(body.settings, body.codec),
     'POST /v1/topic/delete': ({ body }) => broker.topic(body.topic).delete(),
-    'POST /v1/subscription/delete': ({ body }) => broker.topic(body.topic).deleteSubscription(body.name),
+    'POST /v1/subscription/delete': async ({ body: { topic, name } }) => {
+      await broker.requireUnowned({ kind: 'subscription', source: topic, name })
+      await broker.topic(topic).deleteSubscription(name)
+    },
     'GET /v1/records': ({ query }) => searchRecords(broker, query),
     'POST /v1/records': ({ body: { topic, value, encoding, ...options } }) =>
       broker.topic(topic).publish(valueBytes(value, encoding), options),

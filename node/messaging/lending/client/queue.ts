@@ -1,7 +1,7 @@
 /** One queue or group, as any peer uses it. Its methods call the leader, and reject with `NoMajority` without one. */
 
 import { hash } from 'node:crypto'
-import { raceSignal, waitAtMost } from '../../../base/async.ts'
+import { raceSignal, Serial, waitAtMost } from '../../../base/async.ts'
 import { isError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
 import type { Selector } from '../../../base/message/selector/selector.ts'
@@ -44,6 +44,7 @@ export interface Receiving {
   signal?: AbortSignal | undefined
   attemptId?: string | undefined
   defaults?: calls.ClientDefaults | undefined
+  isMove?: boolean | undefined
 }
 
 export interface LatestDelivery {
@@ -85,6 +86,8 @@ export class LogQueue {
   readonly loans: Loans
   readonly settler = new Settler(this)
   readonly consumers = new Set<LocalConsumer>()
+  /** Moves into a queue with a length limit take turns, or two of them would count on the same room. */
+  readonly moves = new Serial()
   /** Set for a group. */
   readonly batches: GroupBatches | undefined
   /** Set once the log has lost its name to an older log, in a merge of clusters. */
@@ -161,8 +164,9 @@ export class LogQueue {
 
   async receive<T>(asked: Receiving, codec: Codec, client?: object): Promise<DeliveredRecord<T>[]> {
     const { steady } = this.logs
-    const { max, runs, where, signal, attemptId, defaults } = asked
-    const suffix = attemptId === undefined ? '' : `~${hash('sha256', attemptId, 'base64url').slice(0, 22)}`
+    const { max, runs, where, signal, attemptId, defaults, isMove } = asked
+    const attempt = attemptId === undefined ? '' : `~${hash('sha256', attemptId, 'base64url').slice(0, 22)}`
+    const suffix = isMove ? calls.moveSuffix : attempt
     if (this.#isDraining()) throw drainingError()
     for (const end = steady.now() + asked.waitMs; ; ) {
       const leftMs = Math.max(0, end - steady.now())
@@ -272,6 +276,16 @@ export class LogQueue {
     return this.ask(calls.jobCall, { id, waitMs }, waitMs + limits.coordinatorCallMs)
   }
 
+  async jobs(request: calls.JobsRequest): Promise<calls.JobsPage> {
+    await this.settler.done()
+    return this.ask(calls.jobsCall, request)
+  }
+
+  async deadSummary(timeoutMs?: number): Promise<calls.DeadSummary> {
+    if (timeoutMs === undefined) await this.settler.done()
+    return this.ask(calls.deadSummaryCall, {}, timeoutMs)
+  }
+
   children(id: string, from: number): Promise<calls.ChildrenPage> {
     return this.ask(calls.childrenCall, { id, from })
   }
@@ -293,6 +307,10 @@ export class LogQueue {
   async hasRoom(bytes: number, count: number): Promise<boolean> {
     const mayRefuse = this.settings.overflow === 'reject-publish' || Number.isFinite(this.#host.bytesMax)
     return !mayRefuse || (await this.ask(calls.roomCall, { bytes, count })).hasRoom
+  }
+
+  async countFitting(sizes: readonly number[]): Promise<number> {
+    return (await this.ask(calls.fitCall, { sizes })).count
   }
 
   async browse<T>({ codec, max, offset, bytesMax = Infinity, selector, isWanted }: Browsing): Promise<Message<T>[]> {

@@ -214,7 +214,7 @@ export class Feeder {
       this.#mayHaveMore = true
       this.feed()
     })
-    const wanted = new Wanted({ group: this.#group, references, imported, latestBy: logs.topics.latestBy })
+    const wanted = new Wanted({ group: this.#group, log, references, imported, latestBy: logs.topics.latestBy })
     return { log, wanted, backlog: new Backlog(log, references, wanted, logs.clock) }
   }
 

@@ -46,6 +46,8 @@ interface FeederFacts {
   readonly skipped: number
   /** The group has finished the newest record of each key that was sent before this time. */
   readonly caughtUpAt: number
+  /** Set if `start` is a time alone. From this offset on, the group gets every record since that time. */
+  readonly replayFrom?: number | undefined
 }
 
 type StoredSpan = [number: number, offset: number, count: number, feed: FeedId, seq: number, index: number]
@@ -108,7 +110,8 @@ export class References {
     for (const name of this.#marks.keys()) this.#changedMarks.add(name)
     this.#marks.clear()
     for (const [feed, seq] of Object.entries(skip)) this.setMark(feed as FeedId, { seq, isListed: true })
-    this.learn({ start, caughtUpAt: 0 })
+    const isByTime = start.latest === undefined && Object.keys(skip).length === 0
+    this.learn({ start, caughtUpAt: 0, replayFrom: isByTime ? this.#facts.end : undefined })
   }
 
   /** Gives a batch the next offsets. */

@@ -8,16 +8,18 @@ import type { FeedId, PeerId } from '../../../base/types/common.ts'
 import type { SignedHead } from '../../../base/wire/head.ts'
 import type { RecordBatch } from '../../../base/wire/record.ts'
 import { isLogFeed } from '../../../base/wire/topic.ts'
+import type { TopicLog } from '../../../storage/store/topic-log.ts'
 import { OffsetSet } from '../../log-progress/offset-set.ts'
 import { originalOf } from '../../topic/compaction-copy.ts'
 import { OpenedRecord } from '../../topic/message.ts'
-import { isForOthers } from '../../topic/recipient.ts'
+import { isForOthers, redrivenOf } from '../../topic/recipient.ts'
 import type { GroupEntry } from '../catalog.ts'
 import type { ImportedProgress, ImportedStanding } from '../host.ts'
 import type { References } from './references.ts'
 
 export interface WantedParts {
   readonly group: GroupEntry
+  readonly log: Pick<TopicLog, 'feeds'>
   readonly references: References
   readonly imported: ImportedProgress | undefined
   latestBy(author: PeerId, since: number): number
@@ -62,10 +64,23 @@ export class Wanted {
       if (done?.has(index) || (since > 0 && fields.time + records.timeDelta(at) < since)) continue
       const isSpecial = records.hasHeader(at, specialHeaders)
       if (isSpecial && (isForOthers(records, at, group.name) || this.#isRepeated(records, at))) continue
+      if (isSpecial && this.#isReplayed(records, at)) continue
       if (this.#selector?.matches(new OpenedRecord({ head, records, offset: 0 }, at)) === false) continue
       const earlier = imported?.standingOf(feed, index, { key: records.key(at) })
       if (typeof earlier !== 'string') onWanted(at, earlier)
     }
+  }
+
+  /** Whether the record was redriven before a seek that delivers its original again. */
+  #isReplayed(records: RecordBatch, at: number): boolean {
+    const { references, imported, log } = this.#parts
+    const { replayFrom = -1, start } = references.facts
+    const redriven = redrivenOf(records, at)
+    if (redriven === undefined || redriven.groupEnd > replayFrom || imported !== undefined) return false
+    const { feed, index, time } = redriven
+    // A dead letter can outlive its original, and the redriven record is then the only one.
+    const isKept = index >= (references.markOf(feed)?.wholeFrom ?? 0) && index < (log.feeds.get(feed)?.nextIndex ?? 0)
+    return isKept && time >= (start?.since ?? 0)
   }
 
   /** Whether the record is a copy, such as compaction makes, of a record that the group has had or has skipped. */

@@ -2,7 +2,7 @@
 import { limits } from '../../../base/limits.ts'
 import type { Timers } from '../../../base/ports.ts'
 import { setRecent } from '../../../base/wire/maps.ts'
-import { type Holder, type Messages, processOf, type Taken, type TakeRequest } from '../calls.ts'
+import { type Holder, isMover, type Messages, processOf, type Taken, type TakeRequest } from '../calls.ts'
 import { Heap } from '../index/heap.ts'
 import type { Lane } from '../index/page.ts'
 import { Bundler } from './bundler.ts'
@@ -82,7 +82,7 @@ export class Dispatcher {
 
   /** Divides the ready messages among the waiting requests, and returns the requests that are complete. */
   lend(): readonly Pull[] {
-    const { selections, consumers, isPaused, isServing, state, throttle } = this.#leader
+    const { selections, consumers, isPaused, isServing, rules, state, throttle } = this.#leader
     const { counts, wakeAt } = state.index
     const others = this.#waiting.outOfLine()
     if (others.length === 0 && (counts.ready === 0 || this.#waiting.all.size === 0)) {
@@ -90,13 +90,15 @@ export class Dispatcher {
       return others
     }
     for (const pull of others) pull.selection = selections.of(pull.request, pull.end)
-    const mayServe = (pull: Pull): boolean => this.#mayServe(pull)
+    const passesPause = ({ request }: Pull): boolean => isMover(request.holder) && rules.isStream !== true
+    const mayServe = (pull: Pull): boolean => (!isPaused || passesPause(pull)) && this.#mayServe(pull)
     // The bundler asks whether there is room for more than twice the ready messages.
-    const next = counts.ready === 0 ? [] : this.#waiting.first(2 * counts.ready + 1, mayServe)
+    const next = counts.ready === 0 || isPaused ? [] : this.#waiting.first(2 * counts.ready + 1, mayServe)
     const pulls = [...others.filter(mayServe), ...next]
     const room = pulls.reduce((sum, { request }) => sum + request.max, 0)
     const isHeld = this.bundler.holds(counts.ready, this.#waiting.mayAllWait ? room : 0, wakeAt - this.#leader.now)
-    if (!isServing || isPaused || counts.ready === 0 || isHeld || throttle.room === 0) return others.filter(isComplete)
+    const isStopped = !isServing || (isPaused && pulls.length === 0)
+    if (isStopped || counts.ready === 0 || isHeld || throttle.room === 0) return others.filter(isComplete)
     pulls.sort(compare)
     for (const pull of pulls) this.#findFollowers(pull)
     for (const pull of pulls) this.#giveReserved(pull)
@@ -206,7 +208,7 @@ export class Dispatcher {
 
   /** Gives the request one message, or all that it wants. Returns whether to go on. */
   #takeTurn(pull: Pull, takesAll: boolean): boolean {
-    const { state, settings, isFifo, throttle } = this.#leader
+    const { state, settings, isFifo, isPaused, throttle } = this.#leader
     do {
       const offset =
         hasRoom(pull) && throttle.room > 0 ? pull.selection?.ready.take(settings.strictPriority === true) : undefined
@@ -218,7 +220,8 @@ export class Dispatcher {
         return false
       }
       const lane = state.index.laneOf(offset)
-      const owner = (lane && this.#ownerOf(lane, offset)) ?? pull
+      // A move from a paused queue must not hand a sticky group's message to its consumer.
+      const owner = lane === undefined || isPaused ? pull : (this.#ownerOf(lane, offset) ?? pull)
       if ('reserved' in owner) {
         owner.reserved.add(offset)
         continue

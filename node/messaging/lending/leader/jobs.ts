@@ -7,14 +7,15 @@
 import { Wakeup, waitAtMost } from '../../../base/async.ts'
 import { limits } from '../../../base/limits.ts'
 import { type AsChild, asChild, childHeadersOf } from '../../../base/message/flow.ts'
-import { jobEndHeader } from '../../../base/message/headers.ts'
+import { jobEndHeader, sendHeaders } from '../../../base/message/headers.ts'
 import type { DeadReason } from '../../../base/types/group.ts'
-import type { JobStatus } from '../../../base/types/job.ts'
+import type { JobState, JobStatus } from '../../../base/types/job.ts'
 import type { Headers } from '../../../base/types.ts'
 import { getOrAdd } from '../../../base/wire/maps.ts'
-import type { JobAnswer } from '../calls.ts'
+import type { JobAnswer, JobsRequest } from '../calls.ts'
 import type { Standing } from '../index/page.ts'
 import { type EndedStatus, endingOf, statusIn } from './endings.ts'
+import { JobIds } from './job-ids.ts'
 import type { QueueLeader } from './leader.ts'
 import type { Note } from './queue-state.ts'
 import { keyOf } from './recent-ids.ts'
@@ -24,6 +25,12 @@ export interface Ending {
   readonly reason?: DeadReason
   /** As JSON. */
   readonly result?: string
+}
+
+/** `at` is the offset of a job's message, or of its ending if it has one. `of` is the offset of its message. */
+export interface JobPlace {
+  readonly at: number
+  readonly of: number
 }
 
 interface Ended {
@@ -42,6 +49,7 @@ export class Jobs {
   /** The unfinished jobs, in both directions. A key is the hash of an id. */
   readonly #offsets = new Map<string, number>()
   readonly #keys = new Map<number, string>()
+  readonly #ids = new JobIds()
   /** In the order of the log. */
   readonly #ended = new Map<string, Ended>()
   readonly #awaited = new Map<string, { changes: Wakeup; waiting: number }>()
@@ -83,11 +91,14 @@ export class Jobs {
   onMessage(id: string, offset: number, isFinished: boolean): void {
     const key = keyOf(id)
     this.#ended.delete(key)
-    this.#keys.delete(this.#offsets.get(key) ?? -1)
+    const earlier = this.#offsets.get(key) ?? -1
+    this.#keys.delete(earlier)
+    this.#ids.delete(earlier)
     this.#offsets.delete(key)
     if (isFinished) return
     this.#offsets.set(key, offset)
     this.#keys.set(offset, key)
+    if (this.#leader.rules.keepResultsMs !== undefined) this.#ids.add(offset, id)
   }
 
   onChild(offset: number, child: AsChild): void {
@@ -113,6 +124,7 @@ export class Jobs {
   /** Call this just before a message is finished. */
   onEnded(offset: number, ending: Ending): void {
     const { rules, state, logs, endings, reports, families } = this.#leader
+    const id = this.#keys.size === 0 ? undefined : this.#ids.get(offset)
     const known = this.#forget(offset)
     const key = rules.keepResultsMs === undefined ? undefined : known
     const child = this.#children.size === 0 ? undefined : this.#children.get(offset)
@@ -124,7 +136,9 @@ export class Jobs {
     const header = [Buffer.from(key ?? '', 'latin1').toString('base64'), endStates.indexOf(ending.state), offset].join(
       ' ',
     )
-    const at = endings.write(endingOf(status, result), { [jobEndHeader]: header, ...(child && childHeadersOf(child)) })
+    const named = id === undefined ? undefined : { [sendHeaders.job]: id }
+    const headers = { [jobEndHeader]: header, ...named, ...(child && childHeadersOf(child)) }
+    const at = endings.write(endingOf(status, result), headers)
     this.#children.delete(offset)
     if (at === undefined) return
     if (key !== undefined) this.#ended.set(key, { state: ending.state, of: offset, at, time })
@@ -143,6 +157,7 @@ export class Jobs {
     const key = this.#keys.size === 0 ? undefined : this.#keys.get(offset)
     if (key === undefined) return undefined
     this.#keys.delete(offset)
+    this.#ids.delete(offset)
     this.#offsets.delete(key)
     this.#awaited.get(key)?.changes.wake()
     return key
@@ -161,6 +176,20 @@ export class Jobs {
     await leader.state.store.saved()
     const status = open ?? (ended && (await this.#read(ended)))
     return { status: status && { id, ...status }, keepsResults }
+  }
+
+  /** Returns the first jobs in a state, in the order of the log. */
+  placesIn({ state, from, max }: JobsRequest): JobPlace[] {
+    const isOpen = (offset: number): boolean => offset >= from && this.#stateOf(offset) === state
+    const isEnded = (ended: Ended): boolean => ended.at >= from && ended.state === state && this.#isInTime(ended)
+    const open = Array.from(this.#keys.keys().filter(isOpen).take(max), (at) => ({ at, of: at }))
+    const ended = this.#ended.values().filter(isEnded).take(max)
+    return [...open, ...ended].sort((a, b) => a.at - b.at).slice(0, max)
+  }
+
+  /** Returns undefined once the job has ended. */
+  openStatusOf(offset: number): Omit<JobStatus, 'id'> | undefined {
+    return this.has(offset) ? this.#statusOf(offset) : undefined
   }
 
   async cancel(id: string, isRepeat: boolean): Promise<boolean> {
@@ -216,10 +245,14 @@ export class Jobs {
   #statusOf(offset: number): Omit<JobStatus, 'id'> {
     const { index } = this.#leader.state
     const note = index.noteOf(offset)
-    const standing = index.standingOf(offset) as Standing
-    const reason = standing === 'dying' && { reason: note?.state as DeadReason }
+    const reason = index.standingOf(offset) === 'dying' && { reason: note?.state as DeadReason }
+    return { state: this.#stateOf(offset), ...attemptsIn(note), ...reason }
+  }
+
+  #stateOf(offset: number): JobState {
+    const standing = this.#leader.state.index.standingOf(offset) as Standing
     const isHeld = standing === 'delayed' && this.#leader.families.isWaiting(offset)
-    return { state: isHeld ? 'waiting-children' : stateOf[standing], ...attemptsIn(note), ...reason }
+    return isHeld ? 'waiting-children' : stateOf[standing]
   }
 
   async #read({ at }: Ended): Promise<EndedStatus | undefined> {

@@ -39,6 +39,7 @@ import type { Rules } from '../rules.ts'
 import { isOrdered, queueGroup } from '../settings.ts'
 import { ConsumerRegistry } from './consumer-registry.ts'
 import { DeadLetters } from './dead-letters.ts'
+import { DeadSummaries } from './dead-summaries.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { Endings } from './endings.ts'
 import { LeaderEvents } from './events.ts'
@@ -99,6 +100,7 @@ export class QueueLeader {
   readonly id: string
   readonly startedAt: number
   readonly deadLetters = new DeadLetters(this)
+  readonly deadSummaries = new DeadSummaries(this)
   /** Resolves when the index is complete. Never resolves if the leadership ends first. */
   readonly loaded: Promise<void>
   /** These five are read once for each `act`. */

@@ -2,7 +2,7 @@
 
 import { limits } from '../../../base/limits.ts'
 import type { DeadReason } from '../../../base/types.ts'
-import type { Act, ClientDefaults, CommitRequest, Lost, TakeRequest } from '../calls.ts'
+import { type Act, type ClientDefaults, type CommitRequest, isMover, type Lost, type TakeRequest } from '../calls.ts'
 import { isKept } from '../dead-letter.ts'
 import type { Indexed } from '../index/queue-index.ts'
 import { backoffMsOf } from '../rules.ts'
@@ -65,9 +65,11 @@ export class Loans {
    * Lends a ready message, unless it has used up its deliveries. The visibility timeout starts later, with `start`, so
    * that a slow commit does not use it up. `like` is a note that the message may share.
    */
-  lend(offset: number, { holder, number, defaults }: TakeRequest, like: Note | undefined): Note | undefined {
+  lend(offset: number, { holder, number, defaults: asked }: TakeRequest, like: Note | undefined): Note | undefined {
     const { now, settings, partition } = this.#leader
     const before = this.#state.index.noteOf(offset) ?? undelivered
+    // A move may leave the message here, which must not change its limit on deliveries.
+    const defaults = isMover(holder) ? before.defaults : asked
     const isFree = this.#state.index.standingOf(offset) === 'ready' && before.state !== 'lent'
     if (!partition.invariants.check(isFree, 'loan: only a ready message without a holder is lent')) return undefined
     if (before.attempt >= this.#receivesMax(defaults ?? before.defaults)) {
@@ -180,6 +182,12 @@ export class Loans {
   takeBack(offset: number, state: 'lapsed' | 'returned', delayMs = 0): void {
     if (!this.#checkReturn(offset)) return
     const { now, settings, rules, logs, jobs } = this.#leader
+    const lent = this.#state.index.noteOf(offset) as Note
+    if (state === 'lapsed' && isMover(lent.holder)) {
+      this.#state.revoke(offset, lent.token)
+      this.unlend(offset)
+      return
+    }
     if (state === 'lapsed' && jobs.has(offset))
       this.#addError(offset, this.#state.index.noteOf(offset) as Note, 'the worker or its peer stopped answering')
     const { attempt, token, firstAt, defaults, remarks } = this.#state.index.noteOf(offset) as Note

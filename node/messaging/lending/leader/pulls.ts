@@ -1,7 +1,7 @@
 /** The requests that wait for messages. Idle consumers stand in line, so that a message costs the same with many. */
 import type { Timer } from '../../../base/ports.ts'
 import { bisect } from '../../../base/wire/bisect.ts'
-import type { Holder, Messages, TakeRequest } from '../calls.ts'
+import { type Holder, isMover, type Messages, type TakeRequest } from '../calls.ts'
 import type { Heap } from '../index/heap.ts'
 import type { Selection } from '../index/queue-index.ts'
 import type { Consumer } from './consumer-registry.ts'
@@ -89,7 +89,7 @@ export class Pulls {
 
 function takesAnyMessage({ request, consumer, isHurried }: Pull): boolean {
   const hasGroups = consumer !== undefined && consumer.lanes.size + consumer.reserved.size > 0
-  const isChoosy = request.where !== undefined || request.declined !== undefined
+  const isChoosy = request.where !== undefined || request.declined !== undefined || isMover(request.holder)
   return request.max > 0 && !request.peeks && !isHurried && !isChoosy && !hasGroups
 }
 

@@ -165,6 +165,20 @@ export class Sends implements Screen {
     return !this.#exceeds(count + state.index.counts.dying, bytes + state.index.bytes.dying)
   }
 
+  /** A queue that drops its oldest messages would do so when a delay ends, so its delayed messages count too. */
+  countFitting(sizes: readonly number[]): number {
+    const { state, settings } = this.#leader
+    const { maxLength = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY, overflow } = settings
+    const alsoCounted = overflow === 'reject-publish' ? 'dying' : 'delayed'
+    const length = state.index.counts.ready + state.index.counts[alsoCounted]
+    let bytes = state.index.bytes.ready + state.index.bytes[alsoCounted]
+    for (const [at, size] of sizes.entries()) {
+      bytes += size
+      if (length + at >= maxLength || bytes > maxBytes) return at
+    }
+    return sizes.length
+  }
+
   /** Drops the oldest ready messages of a queue that is above its limit. */
   dropExcess(): void {
     const { state, settings, loans } = this.#leader
