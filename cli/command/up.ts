@@ -244,7 +244,7 @@ async function follow(events: AsyncIterable<PeerEvent>, json: boolean, onRemoved
     const { type, ...rest } = event
     if (type === 'removed') onRemoved()
     if (json) await writeJson({ event: type, ...rest })
-    else if (everyday.has(type)) note(sentenceOf(event))
+    else if (isEveryday(event)) note(sentenceOf(event))
     else {
       const skipped = limit.admit(kindOf(rest as object, type), event.time)
       if (skipped !== undefined) tell(sentenceOf(event) + (skipped === 0 ? '' : ` (${skipped} more were left out)`))
@@ -284,6 +284,10 @@ function greet(
   note(`  ${paint('cyan', `${start} pub hello 'Hello, vine!'${flag}`)}`)
 }
 
+function isEveryday(event: PeerEvent): boolean {
+  return event.type === 'link-changed' ? event.state === 'connected' : everyday.has(event.type)
+}
+
 function sentenceOf(event: PeerEvent): string {
   return `${paint('dim', new Date(event.time).toTimeString().slice(0, 8))} ${textOf(event)}`
 }
@@ -291,6 +295,8 @@ function sentenceOf(event: PeerEvent): string {
 function textOf(event: PeerEvent): string {
   if (event.type === 'carrying') return `storing topic ${event.topic}, ${storingReasons[event.because]}`
   if (event.type === 'topic-taken') return `topic taken: ${event.reason}`
+  if (event.type === 'link-changed')
+    return `link ${event.link} is ${event.state}${event.reason === undefined ? '' : `: ${event.reason}`}`
   if (event.type === 'importing')
     return `${event.isDone ? 'imported' : 'importing'} ${event.queue}: ${countOf(event.moved, 'message')}`
   const { type, time: _, ...rest } = event

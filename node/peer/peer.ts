@@ -224,7 +224,8 @@ class RunningPeer implements Peer {
     const { host, store, presence, friends, placement, broker, secondDisk, view, pair } = this.#running
     const { data, keep, role, discover, confirmTimeoutMs, syncEveryMs, retention } = this.#assembly.options
     const guests = this.#running.membership.list.guests()
-    const waiting = secondDisk.isMissing || view.isLost ? secondDisk.advice() : ''
+    const { hasMajority } = view
+    const waiting = hasMajority ? '' : secondDisk.advice()
     const linkAddresses = this.#running.links.addresses
     return {
       id: host.id,
@@ -242,6 +243,7 @@ class RunningPeer implements Peer {
       neverAlone: secondDisk.isOn,
       confirmedAlone: secondDisk.loneRecords,
       production: this.#assembly.options.production === true,
+      hasMajority,
       ...(waiting && { waiting }),
       ...(pair.isOnOneDisk && { sharesDiskWith: pair.partner }),
       removedByRetention: placement.retention.removed,

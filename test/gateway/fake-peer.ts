@@ -109,6 +109,7 @@ export class FakePeer implements Peer {
       state,
       settings,
       joins: [],
+      hasMajority: true,
       troubles: [],
       ...counts,
       bytes,

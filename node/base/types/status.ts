@@ -118,6 +118,8 @@ export interface PeerStatus {
   removedByRetention?: number
   /** Whether this peer runs with `production`. */
   production?: boolean
+  /** False while this peer reaches too few members to serve logs, queues and logins. */
+  hasMajority: boolean
   /** Set while too few members are running for a confirmation. Says which members are missing, and what to do. */
   waiting?: string
   /** The other member of a pair, if both data directories are on one disk. */
@@ -289,6 +291,8 @@ export type PeerEvent =
   | { type: 'identity-shared'; time: number }
   /** A peer of this account holds the data of a separate cluster, so discovery does not connect the two. */
   | { type: 'cluster-apart'; peer: string; reason: string; time: number }
+  /** This peer has gained or lost the connection of a link, or the hub has begun to refuse this site. */
+  | { type: 'link-changed'; link: string; state: 'connected' | 'offline' | 'refused'; reason?: string; time: number }
   /** The data directory has lost its private key, or the key has changed, so this peer has a new id. */
   | { type: 'identity-new'; time: number }
   /** This peer was removed from the cluster and has handed over its data. The peer closes itself after this event. */

@@ -184,6 +184,7 @@ export class Hub {
     const earlier = getOrAdd(this.#guests, link, () => [])
     if (earlier.length >= limits.meshLinkConnectionsMax) earlier[0]?.connection.end('the link has too many connections')
     this.#probeOthers(link)
+    if (earlier.length === 0) this.#emit({ type: 'link-changed', link, state: 'connected', time: parts.clock.now() })
     earlier.push(guest)
     this.#lastEnds.delete(link)
     this.#update(guest, hubAddresses(parts))
@@ -265,7 +266,10 @@ export class Hub {
     const { link, outbound } = guest
     const others = this.#guests.get(link)?.filter((each) => each !== guest) ?? []
     if (others.length > 0) this.#guests.set(link, others)
-    else this.#guests.delete(link)
+    else {
+      this.#guests.delete(link)
+      this.#emit({ type: 'link-changed', link, state: 'offline', reason, time: this.#parts.clock.now() })
+    }
     if (others.length === 0 && hubTables.settings.get(this.#parts, link) !== undefined)
       this.#lastEnds.set(link, { at: this.#parts.steady.now(), reason })
     const closing: Promise<void> = outbound.close().finally(() => this.#closing.delete(closing))

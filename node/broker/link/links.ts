@@ -354,7 +354,7 @@ export class Links implements MeshLinks {
   }
 
   async #dial(link: string, signal: AbortSignal): Promise<void> {
-    const site = new Site(this.#parts, this.#options.ports, link)
+    const site = new Site(this.#parts, this.#options, link)
     this.#sites.set(link, site)
     await site.run(signal)
     this.#sites.delete(link)

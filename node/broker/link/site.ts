@@ -1,6 +1,7 @@
 /** Keeps a site connected to one hub. Its peers take turns under a lease, so one of them dials at a time. */
 import { raceSignal, Serial } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
+import type { PeerEvent } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { defaultNamespace as namespace } from '../../base/wire/namespace.ts'
 import { FlowBlocked, flowErrors, pause } from '../../messaging/forward/forwarder.ts'
@@ -15,6 +16,10 @@ import { Inbound, onFlowFrame } from './inbound.ts'
 import { Outbound } from './outbound.ts'
 import { backlogsIn } from './sources.ts'
 import type { LinkState } from './states.ts'
+
+interface SiteOptions extends Pick<LinkHostOptions, 'ports'> {
+  emit(event: PeerEvent): void
+}
 
 interface Open {
   readonly connection: LinkConnection
@@ -42,17 +47,19 @@ export async function prepareSite(parts: LinkParts, link: string, before: Flows)
 
 export class Site {
   readonly #parts: LinkParts
-  readonly #ports: LinkHostOptions['ports']
+  readonly #options: SiteOptions
   readonly #link: string
   readonly #changes = new Serial()
   #open: Open | undefined
   #state: Pick<LinkState, 'state' | 'problem'> & { since: number }
+  /** The state in the last event. */
+  #told: LinkState['state'] = 'offline'
   #failures = 0
   #isPrepared = false
 
-  constructor(parts: LinkParts, ports: LinkHostOptions['ports'], link: string) {
+  constructor(parts: LinkParts, options: SiteOptions, link: string) {
     this.#parts = parts
-    this.#ports = ports
+    this.#options = options
     this.#link = link
     this.#state = { state: 'offline', since: parts.steady.now() }
   }
@@ -133,7 +140,7 @@ export class Site {
     if (login === undefined || terms === undefined)
       throw new FlowBlocked('the settings of the link have not arrived yet')
     const shuffled = terms.addresses.map((address) => [random.float(), address] as const).sort(([a], [b]) => a - b)
-    const host = { ports: this.#ports, seed: Buffer.from(login.key, 'base64url') }
+    const host = { ports: this.#options.ports, seed: Buffer.from(login.key, 'base64url') }
     const socket = await dialLink(
       host,
       shuffled.map(([, address]) => address),
@@ -207,6 +214,11 @@ export class Site {
   #enter(state: LinkState['state'], problem: string | undefined): void {
     const isSame = (state === 'connected') === (this.#state.state === 'connected')
     this.#state = { state, problem, since: isSame ? this.#state.since : this.#parts.steady.now() }
+    // A refused site goes on dialling, and some of its dials fail.
+    if (state === this.#told || (state === 'offline' && this.#told === 'refused')) return
+    this.#told = state
+    const time = this.#parts.clock.now()
+    this.#options.emit({ type: 'link-changed', link: this.#link, state, ...(problem && { reason: problem }), time })
   }
 }
 

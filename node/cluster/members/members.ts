@@ -5,6 +5,7 @@
  */
 
 import { sleep } from '../../base/async.ts'
+import { peerText } from '../../base/diagnosis/finding.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Lock, Timer } from '../../base/ports.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
@@ -199,6 +200,18 @@ export class Members {
       return [...this.#absences].flatMap(([peer, { isMissed }]) => (isMissed && !this.isGone(peer) ? peer : []))
     const isAway = (peer: PeerId) => this.cardOf(peer) === undefined || this.isUnreachable(peer)
     return this.entries.peers().filter((peer) => peer !== this.me && isAway(peer) && !this.isGone(peer))
+  }
+
+  /** Arbiters that are gone do not count, because the next claim replaces them. */
+  reachesMajorityOf(arbiters: readonly PeerId[]): boolean {
+    const seated = arbiters.filter((peer) => !this.isGone(peer))
+    const reached = seated.filter((peer) => this.cardOf(peer) !== undefined && !this.isUnreachable(peer))
+    return seated.length === 0 || 2 * reached.length > seated.length
+  }
+
+  /** Names a peer in a message to the user, also while the peer is absent. */
+  titleOf(id: PeerId): string {
+    return peerText({ id, name: (this.cardOf(id) ?? this.entries.recordOf(id))?.name })
   }
 
   get areAllHere(): boolean {

@@ -3,7 +3,6 @@
  * docs/concepts/guarantees.md. In a cluster without disks, the members' memories take the place of disks.
  */
 
-import { peerText } from '../../base/diagnosis/finding.ts'
 import type { PeerId } from '../../base/types.ts'
 import type { Witnesses } from '../registry/barrier.ts'
 import type { Entry } from '../registry/entry.ts'
@@ -103,7 +102,7 @@ export class SecondDisk {
     const unmet = members.expectedDisks - members.entries.count
     if (missing.length === 0)
       return unmet > 0 ? `The cluster expects ${members.expectedDisks} members with disks: start ${unmet} more.` : ''
-    const nameOf = (id: PeerId) => peerText({ id, name: (members.cardOf(id) ?? members.entries.recordOf(id))?.name })
+    const nameOf = (id: PeerId) => members.titleOf(id)
     const more = missing.length > namedMax ? ` and ${missing.length - namedMax} more` : ''
     const names = `${missing.slice(0, namedMax).map(nameOf).join(', ')}${more}`
     if (!members.disks.exist) return `Missing: ${names}. A member in memory is given up after a minute of silence.`

@@ -16,6 +16,8 @@ export interface ViewOptions extends Omit<BarrierOptions, 'saved' | 'onPassed'> 
   registry: Registry
   /** How long a view stays fresh. It is longer than `limits.viewFreshMs` if the council is far away. */
   freshMs(): number
+  /** Whether enough members seem to be running for a barrier. */
+  seesMajority(): boolean
   /** Resolves when this peer has met another peer, or has stopped looking for one. */
   joined(): Promise<void>
 }
@@ -68,6 +70,11 @@ export class View {
   /** Whether no barrier has passed since the watchers were told `lost`. */
   get isLost(): boolean {
     return this.#isLost && this.isStrict
+  }
+
+  /** Whether a barrier can be expected to pass. Asking begins no barrier. */
+  get hasMajority(): boolean {
+    return !this.isStrict || (!this.#isLost && this.#options.seesMajority())
   }
 
   /** Repeats the barrier for `limits.viewUsedMs`. */

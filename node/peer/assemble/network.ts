@@ -215,6 +215,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     },
     isStrict: () => secondDisk.needsOthers,
     isHopeless: () => secondDisk.isHopeless,
+    seesMajority: () => !secondDisk.isMissing && members.reachesMajorityOf(claims.arbiters),
     refusal: () => joining.refusal,
     witnesses: () => secondDisk.witnessesFor(claims.arbiters),
     advice: (silent) => secondDisk.advice(silent),

@@ -5,7 +5,7 @@
 
 import { z } from 'zod'
 import { within } from '../../base/async.ts'
-import { queueText } from '../../base/diagnosis/finding.ts'
+import { peerText, queueText } from '../../base/diagnosis/finding.ts'
 import { closedError, GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { operatingErrors } from '../../base/tasks.ts'
@@ -85,7 +85,7 @@ export class Removal {
       // The peer may have died during the removal while it had the only replica of a topic.
       if (isDone && !force && now !== undefined) this.#refuseLosses(now, await this.list(), await logs())
       if (isDone) await members.entries.setRemoval(id, 'done')
-      else if (clock.now() >= endsAt) throw timedOut(id, votes, topics)
+      else if (clock.now() >= endsAt) throw timedOut(member, votes, topics)
       else await clock.tasks.sleep(lookMs)
     }
     return member
@@ -94,7 +94,7 @@ export class Removal {
   /** No other peer knows whether a guest has unsent records. */
   async #forget(guest: Guest, force: boolean): Promise<Member> {
     if (guest.state === 'running' || !force) {
-      const message = `guest ${guest.id} was not removed: it may have records that no member has. Stop it while it is connected, and then force the removal`
+      const message = `guest ${peerText(guest)} was not removed: it may have records that no member has. Stop it while it is connected, and then force the removal`
       throw new GrapevineError('RemovalRefused', message, { peer: guest.id, topics: [], logs: [] })
     }
     await this.#options.members.entries.setRemoval(guest.id, 'done')
@@ -131,7 +131,7 @@ export class Removal {
     )
     if (answers.includes(true)) return
     const topics = all.find((member) => member.id === id)?.topics ?? []
-    const message = `peer ${id} was not removed: it was still running when the other members stopped, so it may have the only replica of later records. Start that peer, or force the removal and lose these records`
+    const message = `peer ${members.titleOf(id)} was not removed: it was still running when the other members stopped, so it may have the only replica of later records. Start that peer, or force the removal and lose these records`
     throw new GrapevineError('RemovalRefused', message, { peer: id, topics, logs: [] })
   }
 
@@ -178,7 +178,8 @@ export class Removal {
       const what = [...named.map((name) => `topic ${name}`), ...logs.map(titleOf)]
       const listed = `${what.slice(0, 10).join(', ')}${what.length > 10 ? ` and ${what.length - 10} more` : ''}`
       const data = { peer: id, topics: [...topics], logs: [...logs] }
-      throw new GrapevineError('RemovalRefused', `peer ${id} was not removed: ${why.replace('%', listed)}`, data)
+      const message = `peer ${peerText(member)} was not removed: ${why.replace('%', listed)}`
+      throw new GrapevineError('RemovalRefused', message, data)
     }
     const votesOn = [...new Set(member.votes.map(({ log }) => log))]
     // If no running peer has a replica of a partition, its voters are unknown. Any absent member may be among them.
@@ -237,7 +238,7 @@ function countCopies(members: readonly Member[]): Map<TopicName, number> {
   return copies
 }
 
-function timedOut(peer: PeerId, votes: number, topics: number): GrapevineError<'RemovalTimeout'> {
-  const message = `peer ${peer} still has ${votes} votes and ${topics} topics to hand over. The removal continues. Repeat the command to wait until it is complete`
-  return new GrapevineError('RemovalTimeout', message, { peer, votes, topics })
+function timedOut(member: Member, votes: number, topics: number): GrapevineError<'RemovalTimeout'> {
+  const message = `peer ${peerText(member)} still has ${votes} votes and ${topics} topics to hand over. The removal continues. Repeat the command to wait until it is complete`
+  return new GrapevineError('RemovalTimeout', message, { peer: member.id, votes, topics })
 }

@@ -94,7 +94,7 @@ export class Creation {
       const result = await this.#options.claims.claim(name, { value, timeoutMs: limits.confirmTimeoutMs })
       if (result.outcome !== 'won' && result.outcome !== 'lost') {
         const missing = result.outcome === 'unknown' ? [...result.missing] : []
-        const message = `partitions cannot be added to log ${log.name} ${whyUndecided(missing)}`
+        const message = `partitions cannot be added to log ${log.name} ${whyUndecided(missing, this.#options.members)}`
         throw new GrapevineError('NoMajority', message, { log: log.name, partition: current.partitions, missing })
       }
       await entries.put(name, result.owner.value)

@@ -6,7 +6,7 @@
 
 import { closedError, GrapevineError } from '../../../base/errors.ts'
 import { limits } from '../../../base/limits.ts'
-import type { LogSettings, TopicName } from '../../../base/types.ts'
+import type { LogSettings, PeerId, TopicName } from '../../../base/types.ts'
 import { logNameOf } from '../../../base/wire/topic.ts'
 import type { ReplicaId } from '../consensus/replica-id.ts'
 import type { LogsOptions } from '../options.ts'
@@ -14,7 +14,7 @@ import type { Waits } from '../waits.ts'
 import type { LogEntries, LogEntry } from './entries.ts'
 
 export interface NamingOptions
-  extends Pick<LogsOptions, 'claims' | 'view' | 'registryFetched' | 'awaited' | 'random' | 'clock'> {
+  extends Pick<LogsOptions, 'claims' | 'members' | 'view' | 'registryFetched' | 'awaited' | 'random' | 'clock'> {
   readonly entries: LogEntries
   readonly waits: Waits
   me(): ReplicaId
@@ -151,7 +151,7 @@ export class Naming {
       throw new GrapevineError('RegistryFull', message, { entry: name, limit: limits.claimsMax, limitBytes: 0 })
     }
     const missing = [...result.missing]
-    const message = `log ${name} cannot be created ${whyUndecided(missing)}`
+    const message = `log ${name} cannot be created ${whyUndecided(missing, this.#options.members)}`
     throw new GrapevineError('NoMajority', message, { log: name, partition: 0, missing })
   }
 
@@ -166,9 +166,11 @@ function claimOf(name: TopicName): string {
   return `log/${name}`
 }
 
-/** Ends a sentence about a claim that timed out. */
-export function whyUndecided(missing: readonly string[]): string {
+/** Ends a sentence about a claim that timed out. `missing` has peer ids, and can also have addresses. */
+export function whyUndecided(missing: readonly string[], members: LogsOptions['members']): string {
   if (missing.length === 0)
     return 'now, because the peers that decide names are busy with competing requests. Try again'
-  return `without a majority of the peers that decide names. No response from ${missing.join(', ')}. Start the missing peers, unless they are only overloaded. If they are permanently lost, run \`grapevine peer delete PEER --force\` for each of them`
+  const isKnown = (peer: PeerId): boolean => members.entries.has(peer) || members.cardOf(peer) !== undefined
+  const titles = (missing as readonly PeerId[]).map((each) => (isKnown(each) ? members.titleOf(each) : each))
+  return `without a majority of the peers that decide names. No response from ${titles.join(', ')}. Start the missing peers, unless they are only overloaded. If they are permanently lost, run \`grapevine peer delete PEER --force\` for each of them`
 }

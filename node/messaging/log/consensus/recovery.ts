@@ -96,7 +96,7 @@ export class Recovery {
       const { stuck, failure } = (await answer) ?? { failure: 'the peer did not respond' }
       if (waits.isClosed) throw closedError()
       if (failure === undefined) return stuck ? [{ partition, end: stuck.end, missing: stuck.missing as PeerId[] }] : []
-      const message = `peer ${peer} could not recover partition ${partition} of log ${entry.name}: ${failure}`
+      const message = `peer ${members.titleOf(peer)} could not recover partition ${partition} of log ${entry.name}: ${failure}`
       throw new GrapevineError('NoMajority', message, { log: entry.name, partition, missing: [] })
     }
     const recovered: RecoveredPartition[] = []

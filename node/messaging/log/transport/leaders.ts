@@ -32,7 +32,16 @@ export class Leaders {
     const partition = this.#logs.partition(topic)
     const here = partition && this.viewOf(partition)
     if (here !== undefined && (here.leader === undefined || here.leader === this.#logs.me)) return here
-    return (await this.fetch(topic)) ?? here ?? this.remoteViews.get(topic)
+    return (await this.fetch(topic)) ?? here ?? this.#lastKnown(topic)
+  }
+
+  /** No replica has answered, so the last report no longer says who is running. */
+  #lastKnown(topic: TopicName): PartitionView | undefined {
+    const view = this.remoteViews.get(topic)
+    if (view === undefined) return undefined
+    const missing = view.voters.filter((voter) => !this.#logs.isThere(voter))
+    const isLed = view.leader !== undefined && this.#logs.isThere(view.leader)
+    return isLed ? view : { ...view, missing, leader: undefined, copies: [] }
   }
 
   /**
