@@ -168,8 +168,11 @@ export interface ErrorData {
   RequestTimeout: { topic: string; timeoutMs: number }
   /** The request handler on the peer `by` threw an error. `reason` describes that error, and `code` is its code. */
   RequestFailed: { topic: string; by: string; reason: string; code?: string | number }
-  /** The peer's local HTTP API rejected a request with this HTTP `status`, or is unreachable (`status` is 0). */
-  ApiFailed: { status: number }
+  /**
+   * The peer's local HTTP API rejected a request with this HTTP `status`, or is unreachable (`status` is 0). `reason`
+   * says why a browser's session has ended.
+   */
+  ApiFailed: { status: number; reason?: 'expired' | 'password-changed' | 'signed-out' | 'user-deleted' | 'unknown' }
 }
 
 /** The `code` of a `GrapevineError`. */

@@ -55,6 +55,8 @@ export const gatewayLimits = {
   apiPollMs: 60 * second,
   /** One user's unused sign-in links, and separately its browser sessions. Above the limit, the oldest expire. */
   apiSessionsMax: 100,
+  /** The ended sessions of which a listener remembers why they ended. For older sessions, the reason is `unknown`. */
+  apiEndedSessionsMax: 1_000,
   /** How long a browser's session lasts, and how often the sessions of open WebSockets are checked. */
   apiSessionMs: 12 * 60 * 60 * second,
   apiSessionCheckMs: 10 * second,

@@ -1,6 +1,6 @@
 /** Authenticates the requests to the HTTP API: by the peer's token, a session, a password or an access token. */
 import type { IncomingMessage } from 'node:http'
-import { GrapevineError } from '../../base/errors.ts'
+import { GrapevineError, isError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { TokenUser } from '../../broker/token-user.ts'
 import type { Broker, Clock } from '../contract.ts'
@@ -9,7 +9,8 @@ import type { Provider } from '../token/provider.ts'
 import { Caller } from './caller.ts'
 import { basicCredentialsIn, isEqualInConstantTime, isLocal, tokenOf } from './guard.ts'
 import { LoginLimit } from './login-limit.ts'
-import { Sessions } from './session.ts'
+import { admitForRepair } from './repair.ts'
+import { endSentences, Sessions } from './session.ts'
 
 /** Whether the request has come to the TLS listener for other machines. */
 export function isEncrypted({ socket }: IncomingMessage): boolean {
@@ -61,31 +62,64 @@ export class ApiLogins {
     return sessions.link(caller, { expiresAt })
   }
 
-  /** Rejects with `ApiFailed`, with status 401 or 429. With `needsView`, a user can get `NoMajority`. */
-  async callerOf(request: IncomingMessage, { needsView = true } = {}): Promise<Caller> {
+  /**
+   * Rejects with `ApiFailed`, with status 401 or 429. With `needsView`, a user can get `NoMajority`. With
+   * `isForRepair`, an administrator cannot.
+   */
+  async callerOf(request: IncomingMessage, { needsView = true, isForRepair = false } = {}): Promise<Caller> {
+    const view = needsView && this.#isOfUser(request) ? this.#users?.broker.view : undefined
+    const identify = (): Promise<Caller> => this.#identify(request)
+    if (view === undefined) return identify()
+    // A peer that has just started sees no majority either, so a change waits until the barrier has failed.
+    const isLost = request.method === 'GET' ? !view.hasMajority : view.isLost
+    if (isForRepair) return admitForRepair(view, { identify, isLost, pass: () => view.fresh() })
+    await view.fresh()
+    return identify()
+  }
+
+  /** For the start of a session. Rejects like `callerOf` with `isForRepair`. */
+  async logInAnew(request: IncomingMessage, credentials: { name: string; password: string }): Promise<Caller> {
+    const view = this.#users?.broker.view
+    const identify = (): Promise<Caller> => this.#logIn(request, credentials)
+    if (view === undefined) return identify()
+    return admitForRepair(view, { identify, isLost: view.isLost, pass: () => view.barrier() }).catch((error) => {
+      if (!isError(error, 'NoMajority')) throw error
+      const sentence = `only an administrator with the right password can sign in now: ${error.message}`
+      throw new GrapevineError('NoMajority', sentence, error.data, error)
+    })
+  }
+
+  /** Returns the error for a request whose token is not valid. */
+  refusalOf(request: IncomingMessage): GrapevineError<'ApiFailed'> {
+    const reason = this.sessionsOf(request).endOf(tokenOf(request.headers))
+    if (reason !== undefined) return new GrapevineError('ApiFailed', endSentences[reason], { status: 401, reason })
+    const sentence = isEncrypted(request)
+      ? 'the login is missing or has expired: log in as a user of the cluster'
+      : 'the token is missing or wrong: it is in the file `token` of the data directory'
+    return new GrapevineError('ApiFailed', sentence, { status: 401 })
+  }
+
+  #isAccessToken(token: string): boolean {
+    return this.#users?.logins.hasProvider === true && isToken(token) && !isEqualInConstantTime(token, this.#token)
+  }
+
+  #isOfUser(request: IncomingMessage): boolean {
+    const token = tokenOf(request.headers)
+    if (basicCredentialsIn(request.headers.authorization) !== undefined || this.#isAccessToken(token)) return true
+    return this.sessionsOf(request).find(token)?.caller.account !== undefined
+  }
+
+  async #identify(request: IncomingMessage): Promise<Caller> {
     const credentials = basicCredentialsIn(request.headers.authorization)
     const token = tokenOf(request.headers)
-    const isBearer = this.#users?.logins.hasProvider && isToken(token) && !isEqualInConstantTime(token, this.#token)
-    const isUser =
-      credentials !== undefined || isBearer || this.sessionsOf(request).find(token)?.caller.account !== undefined
-    if (needsView && isUser) await this.#users?.broker.view.fresh()
     if (credentials !== undefined) return this.#logIn(request, credentials)
-    if (isBearer) return this.#logInByToken(request, token)
+    if (this.#isAccessToken(token)) return this.#logInByToken(request, token)
     const ownerOf = async () => (isEqualInConstantTime(token, this.#token) ? this.#owner : undefined)
     const caller =
       this.sessionsOf(request).find(token)?.caller ??
       (await (isRemote(request) && token !== '' ? this.#limit.attempt(addressOf(request), '', ownerOf) : ownerOf()))
-    if (caller !== undefined) return caller
-    const sentence = isEncrypted(request)
-      ? 'the login is missing or has expired: log in as a user of the cluster'
-      : 'the token is missing or wrong: it is in the file `token` of the data directory'
-    throw new GrapevineError('ApiFailed', sentence, { status: 401 })
-  }
-
-  /** For the start of a session. Rejects like `callerOf`. */
-  async logInAnew(request: IncomingMessage, credentials: { name: string; password: string }): Promise<Caller> {
-    await this.#users?.broker.view.barrier()
-    return this.#logIn(request, credentials)
+    if (caller === undefined) throw this.refusalOf(request)
+    return caller
   }
 
   async #logIn(request: IncomingMessage, credentials: { name: string; password: string }): Promise<Caller> {

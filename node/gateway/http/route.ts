@@ -1,7 +1,6 @@
 /** Serves routes: checks each request against its definition in `api/`, and calls its handler. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { z } from 'zod'
-import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Api, Route } from './api/api.ts'
 import type { Answers, Definition, Definitions } from './api/definition.ts'
@@ -39,12 +38,23 @@ declare module 'fastify' {
     publishes?: boolean | undefined
     /** Whether the request must wait for a majority. */
     isChange?: boolean
+    /** Whether an administrator is admitted even without a majority. */
+    isForRepair?: boolean
   }
   interface FastifyRequest {
     /** Set unless the route needs nothing. */
     apiCaller: Caller
   }
 }
+
+/** An administrator needs these routes to repair a cluster. See `ApiLogins.callerOf`. */
+const repairRoutes: ReadonlySet<string> = new Set<Route>([
+  'GET /v1/whoami',
+  'GET /v1/status',
+  'POST /v1/session/end',
+  'POST /v1/peers/remove',
+  'POST /v1/log/recover',
+])
 
 const noCompiler = () => {
   throw new Error('routes check requests with zod')
@@ -71,10 +81,11 @@ export function register<D extends Definitions>(
     const [method = '', url = ''] = route.split(' ')
     const handle = handlers[route as keyof D] as Endpoint['handle']
     const endpoint = { ...definition, handle, logins: needs === 'nothing' ? undefined : logins }
+    const isChange = method === 'POST' && !isRoutine && !needsNoMajority
     app.route({
       method,
       url,
-      config: { needs, isRoutine, publishes, isChange: method === 'POST' && !isRoutine && !needsNoMajority },
+      config: { needs, isRoutine, publishes, isChange, isForRepair: repairRoutes.has(route) },
       ...(needs === 'nothing' && { bodyLimit: limits.apiLoginBytesMax }),
       handler: (request, reply) => answer(endpoint, request, reply),
     })
@@ -92,7 +103,7 @@ async function answer(endpoint: Endpoint, request: FastifyRequest, reply: Fastif
   const input = fieldsOf(method === 'POST' ? request.body : request.query)
   const recheck = () => {
     if (logins === undefined) return
-    if (!logins.stillHolds(raw)) throw new GrapevineError('ApiFailed', 'the session has ended', { status: 401 })
+    if (!logins.stillHolds(raw)) throw logins.refusalOf(raw)
     caller.check(needs, input)
   }
   const finish = logins && caller.account && caller.admit(needs, input, bytesOf(request))

@@ -125,13 +125,13 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const stalls = local && new Stalls(local.clock)
   app.addHook('onRequest', async (request) => {
     const { raw, headers, is404 } = request
-    const { needs = is404 ? 'login' : 'token', publishes, isChange } = request.routeOptions.config
+    const { needs = is404 ? 'login' : 'token', publishes, isChange, isForRepair } = request.routeOptions.config
     const refusal = refusalOf(headers, isLoopback(where.host) && !isEncrypted(raw))
     if (refusal) throw new GrapevineError('ApiFailed', refusal.message, { status: refusal.status })
     const stalled = stalls?.afterwards()
     if (needs !== 'nothing') {
       // Monitoring must go on while the cluster has no majority.
-      request.apiCaller = await logins.callerOf(raw, { needsView: needs !== 'read-only' })
+      request.apiCaller = await logins.callerOf(raw, { needsView: needs !== 'read-only', isForRepair })
       request.apiCaller.check(typeof needs === 'string' ? needs : 'login')
     }
     const waiting = afterBoth(stalled, isChange ? local?.view.barrier() : undefined)
