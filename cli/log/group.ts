@@ -64,10 +64,10 @@ export async function removeGroup(log: string, name: string, options: PlaceOptio
 }
 
 export function partitionTable({ partitions }: LogGroupStatus, nameOf: (id: string) => string): string {
-  const rows = partitions.map(({ partition, holder, next, end, lag, missed }) => [
+  const rows = partitions.map(({ partition, holder, next, end, lag, missed, hasNoCommit }) => [
     String(partition),
     holder === undefined ? '-' : nameOf(holder),
-    String(next ?? '-'),
+    hasNoCommit ? 'no commit' : String(next ?? '-'),
     String(end),
     String(lag),
     String(missed),

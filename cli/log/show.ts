@@ -27,7 +27,7 @@ export async function show(name: string, options: PlaceOptions & { group?: strin
     if (options.json) return writeJson({ ...status, name, settings })
     const rows = [
       ['partitions', String(status.partitions)],
-      ['replicas', String(status.replicas)],
+      ['replicas', replicasText(status)],
       ['key hash', status.keyHash ?? 'crc32'],
       ['key index', status.keyIndex === false ? 'no' : 'yes'],
       ...keepingRows(settings),
@@ -39,6 +39,10 @@ export async function show(name: string, options: PlaceOptions & { group?: strin
     const headings = ['PARTITION', 'LEADER', 'VOTERS', 'IN-SYNC REPLICAS', 'RECORDS']
     await write(`${table(['LOG', name], rows)}\n${table(headings, partitions)}`)
   })
+}
+
+function replicasText({ replicas, effectiveReplicas }: LogStatus): string {
+  return effectiveReplicas === undefined ? String(replicas) : `${effectiveReplicas} (raised from ${replicas})`
 }
 
 /** `absent` is the word that marks a voter that cannot be reached. */

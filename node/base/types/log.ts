@@ -222,8 +222,13 @@ export interface LogGroupPartition {
   next: number | undefined
   /** The offset that follows the partition's last record. */
   end: number
-  /** The number of records that the group has not acknowledged yet. */
+  /**
+   * The number of records that the group has not acknowledged yet. The markers of transactions and aborted records
+   * count too, unless nothing else waits.
+   */
   lag: number
+  /** Set if a Kafka group has committed no offset in the partition. `lag` then counts from the partition's start. */
+  hasNoCommit?: true
   /** The number of records that were removed from the log before the group had consumed them. */
   missed: number
 }
@@ -310,6 +315,8 @@ export interface LogSummary extends LogSettings {
 export interface LogStatus extends LogSummary {
   /** Set if the log stores this queue. */
   queue?: string
+  /** Set if the partitions have more replicas than `replicas`, for example because no peer confirms alone. */
+  effectiveReplicas?: number
   state: LogPartition[]
   /** The names of the log's consumer groups, up to 500. */
   groups: string[]

@@ -18,7 +18,10 @@ import { countAll, type InventoryParts } from './parts.ts'
 import { ageOf, type Row } from './rows.ts'
 
 type GroupRow = Row<'subscriptions'>
-type Standing = Pick<GroupRow, 'name' | 'backlog' | 'consumers'> & { next: number }
+type Standing = Pick<GroupRow, 'name' | 'backlog' | 'consumers'> & {
+  /** Undefined if a Kafka group has no commit. It may have begun at the end, so the age of its backlog is unknown. */
+  next: number | undefined
+}
 
 /** The times that the last readings have looked up, so that an offset is read from the disk only once. */
 const times = new WeakMap<Partition, Map<number, number>>()
@@ -48,13 +51,15 @@ export function logGroupRows({ logs, clock }: InventoryParts): Promise<GroupRow[
     const standings = await Promise.all(
       own.map((name) => standingOf(logs, partition, name.slice(progressPrefix.length))),
     )
-    const key = partitionKeyOf(entry.id, partitionOf(partition.topic))
     const groups = await coordinated(entry)
-    const ofKafka = groups?.flatMap((group) => kafkaStandingOf(partition, key, group)) ?? []
+    const ofKafka: Standing[] = []
+    for (const group of groups ?? [])
+      if (isOnLog(group, entry)) ofKafka.push(await kafkaStandingOf(logs, partition, entry, group))
     const about = { kind: 'log-group', source: partition.topic, rank: Number(partition.isLeading) } as const
     const rows: GroupRow[] = []
     for (const { next, ...standing } of [...standings.flat(), ...ofKafka]) {
-      const time = standing.backlog === 0 ? undefined : await storedAt(partition, Math.max(next, partition.start))
+      const hasAge = standing.backlog > 0 && next !== undefined
+      const time = hasAge ? await storedAt(partition, Math.max(next, partition.start)) : undefined
       const done = partition.stored.chain.committedEnd - standing.backlog
       rows.push({ ...about, ...standing, done, oldestAgeMs: ageOf(time, clock.now()) })
     }
@@ -89,7 +94,18 @@ function coordinatedGroups({ coordination }: Logs): (entry: LogEntry) => Promise
   }
 }
 
-function kafkaStandingOf(partition: Partition, key: string, { group, members, offsets }: GroupOnLog): Standing[] {
+function isOnLog({ members, offsets }: GroupOnLog, { id }: LogEntry): boolean {
+  const isOfLog = (key: string): boolean => key.startsWith(id)
+  return offsets.some(({ partition }) => isOfLog(partition)) || members.some((each) => each.partitions.some(isOfLog))
+}
+
+async function kafkaStandingOf(
+  logs: Logs,
+  { topic, start, committedEnd }: Partition,
+  entry: LogEntry,
+  { group, members, offsets }: GroupOnLog,
+): Promise<Standing> {
+  const key = partitionKeyOf(entry.id, partitionOf(topic))
   const next = offsets.find((each) => each.partition === key)?.offset
   const consumers = members
     .filter(({ partitions }) => partitions.includes(key))
@@ -100,10 +116,9 @@ function kafkaStandingOf(partition: Partition, key: string, { group, members, of
       name: client,
       address: host,
     }))
-  if (next === undefined && consumers.length === 0) return []
-  const end = partition.stored.chain.committedEnd
-  const backlog = Math.max(0, end - Math.max(partition.start, next ?? end))
-  return [{ name: shownNameOf(group), next: next ?? end, backlog, consumers }]
+  const backlog = await logs.blocks.lagBetween(topic, Math.max(start, next ?? 0), committedEnd)
+  // The oldest waiting record follows the markers, which may be much older.
+  return { name: shownNameOf(group), next: next === undefined ? undefined : committedEnd - backlog, backlog, consumers }
 }
 
 async function standingOf(logs: Logs, partition: Partition, name: string): Promise<Standing[]> {
@@ -112,7 +127,9 @@ async function standingOf(logs: Logs, partition: Partition, name: string): Promi
   if (register === undefined) return []
   const { next, time, shared, holder, doneAfterNext, redriven } = Progress.decode(register)
   const finished = shared?.finished ?? doneAfterNext
-  const open = time === undefined ? chain.committedEnd - Math.max(next, partition.start) - finished : 0
+  const from = Math.max(next, partition.start)
+  const hasRecords = (await logs.blocks.lagBetween(partition.topic, from, chain.committedEnd)) > 0
+  const open = time === undefined && hasRecords ? chain.committedEnd - from - finished : 0
   const stored = { name, next, backlog: Math.max(0, open) + redriven.size }
   const members = shared === undefined ? [] : decodeMembers(registers.committed(memberPrefix + name)).members
   if (partition.isLeading && members.length > 0) {

@@ -44,5 +44,14 @@ function statusOf(logs: Logs, entry: LogEntry, views: readonly (PartitionView | 
     return { partition, leader: leader && peerOf(leader), term, voters, copies, end }
   })
   const groups = [...(views[0]?.groups ?? [])].sort()
-  return { ...logs.entries.summaryOf(entry), state, groups, ...(entry.queue && { queue: entry.queue.name }) }
+  // In a cluster of two, one peer votes, and the other stores a replica too.
+  const least = Math.min(logs.copies.least, logs.copies.memberCount)
+  const effectiveReplicas = Math.max(least, ...state.map(({ voters }) => voters.length))
+  return {
+    ...logs.entries.summaryOf(entry),
+    ...(effectiveReplicas > entry.replicas && { effectiveReplicas }),
+    state,
+    groups,
+    ...(entry.queue && { queue: entry.queue.name }),
+  }
 }

@@ -3,8 +3,9 @@
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import { expecting, operatingErrors } from '../../base/tasks.ts'
-import type { LogGroupStatus, PeerId, TopicName } from '../../base/types.ts'
+import type { LogGroupPartition, LogGroupStatus, PeerId, TopicName } from '../../base/types.ts'
 import { namespaceOf } from '../../base/wire/namespace.ts'
+import { logTopicOf } from '../../base/wire/topic.ts'
 import { type CoordinatorContext, coordinatedNameOf } from '../coordinator/coordination.ts'
 import { partitionKeyOf, placeOf } from '../coordinator/member.ts'
 import { CoordinatorRefused, coordinatorErrors } from '../coordinator/refusal.ts'
@@ -36,6 +37,7 @@ export class CoordinatedGroups {
     const [all, ranges] = await Promise.all([this.#all(limits.confirmTimeoutMs), rangesOf(this.#logs, this.#entry)])
     const group = this.#nameOf(name)
     return statusOf(
+      this.#logs,
       this.#entry,
       all.find((each) => each.group === group) ?? { group, members: [], offsets: [] },
       ranges,
@@ -114,21 +116,25 @@ function rangesOf(logs: CoordinatorContext, entry: LogEntry): Promise<Range[]> {
   )
 }
 
-function statusOf(
+async function statusOf(
+  logs: CoordinatorContext,
   { id, name: log }: LogEntry,
   { group, members, offsets }: GroupOnLog,
   ranges: readonly Range[],
-): LogGroupStatus {
+): Promise<LogGroupStatus> {
   const numbersIn = (keys: readonly string[]) =>
     keys.filter((key) => key.startsWith(id)).map((key) => placeOf(key).partition)
   const holders = members.map(({ peer, partitions }) => ({ peer: peer as PeerId, partitions: numbersIn(partitions) }))
   const committed = new Map(offsets.map(({ partition, offset }) => [partition, offset]))
-  const partitions = ranges.map(({ start, end }, partition) => {
+  const exists = members.length > 0 || offsets.length > 0
+  const statusIn = async ({ start, end }: Range, partition: number): Promise<LogGroupPartition> => {
     const next = committed.get(partitionKeyOf(id, partition))
     const holder = holders.find(({ partitions }) => partitions.includes(partition))?.peer
-    const [lag, missed] = next === undefined ? [0, 0] : [end - Math.max(start, next), start - next]
-    return { partition, holder, next, end, lag: Math.max(0, lag), missed: Math.max(0, missed) }
-  })
+    const lag = exists ? await logs.blocks.lagBetween(logTopicOf(id, partition), Math.max(start, next ?? 0), end) : 0
+    const missed = Math.max(0, start - (next ?? start))
+    return { partition, holder, next, end, lag, missed, ...(next === undefined && { hasNoCommit: true }) }
+  }
+  const partitions = await Promise.all(ranges.map(statusIn))
   const lag = partitions.reduce((sum, { lag }) => sum + lag, 0)
   return { log, name: shownNameOf(group), members: holders, partitions, lag }
 }

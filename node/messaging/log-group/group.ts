@@ -176,7 +176,9 @@ export class PublicLogGroup<T> implements LogGroup<T> {
         const holder = progress?.holder && peerOfMember(progress.holder.member)
         const { size = 0, taken = 0 } = progress?.redriven ?? {}
         const again = size + redrivenAfter(list, taken).length
-        const lag = next === undefined ? 0 : Math.max(0, end - next - (progress?.doneAfterNext ?? 0)) + again
+        const open = next === undefined ? 0 : Math.max(0, end - next - (progress?.doneAfterNext ?? 0))
+        const hasRecords = open > 0 && (await logs.blocks.lagBetween(topic, next ?? end, end)) > 0
+        const lag = next === undefined ? 0 : (hasRecords ? open : 0) + again
         return { partition, holder, next, end, lag, missed: progress?.missed ?? 0 }
       }),
     )

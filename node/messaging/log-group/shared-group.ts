@@ -40,7 +40,8 @@ export class SharedGroup {
         const partitions = peers.get(peer) ?? new Set()
         peers.set(peer, isActive ? partitions.add(partition) : partitions)
       }
-      return { partition, holder: this.#logs.leaderOf(topic), next, end, lag, missed }
+      const hasRecords = lag > 0 && (await this.#logs.blocks.lagBetween(topic, next ?? 0, end)) > 0
+      return { partition, holder: this.#logs.leaderOf(topic), next, end, lag: hasRecords ? lag : 0, missed }
     }
     const partitions = await Promise.all(topicsOf(this.#entry).map(statusIn))
     return {

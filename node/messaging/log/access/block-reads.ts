@@ -88,6 +88,35 @@ export async function readBlocks(
   return { ...bounds, data, aborted: aborted.map(({ producer, first }) => ({ producer, first })) }
 }
 
+/**
+ * Returns the offset after the markers and aborted records that begin at `offset`. A consumer that has read everything
+ * stands before them, because it commits the offset after its last record.
+ */
+export async function pastHidden(partition: BlockReplica, offset: number): Promise<number> {
+  const { producers, chain } = partition.stored
+  let next = offset
+  for (let left = limits.logFetchBatchesMax; producers.hasMarkers && next < chain.committedEnd && left > 0; left--) {
+    const stored = await partition.batchAt(next)
+    if (stored === undefined) {
+      const part = await partition.read(next, chain.committedEnd)
+      if (part === undefined || part.indexFrom(next) < part.count) return next
+      next = part.next
+      continue
+    }
+    const blocks = passingBlocksOf(stored.batch)
+    if (blocks === undefined) return next
+    let first = stored.offset
+    for (const block of blocks) {
+      const header = blockHeaderOf(block)
+      const after = first + header.span
+      if (after > next && !isGap(header) && !producers.isHidden(header, first)) return Math.max(next, first)
+      first = after
+    }
+    next = first
+  }
+  return next
+}
+
 async function* blocksFrom(
   partition: BlockReplica,
   offset: number,

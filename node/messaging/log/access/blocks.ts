@@ -4,6 +4,7 @@
  */
 
 import { limits } from '../../../base/limits.ts'
+import { expecting, operatingErrors } from '../../../base/tasks.ts'
 import type { TopicName } from '../../../base/types.ts'
 import { partitionOf } from '../catalog/entries.ts'
 import { isMajority } from '../consensus/majority.ts'
@@ -22,6 +23,7 @@ import {
   type Bounds,
   boundsOf,
   findByTime,
+  pastHidden,
   readBlocks,
   type TimedOffset,
 } from './block-reads.ts'
@@ -45,6 +47,7 @@ const boundsCall: LeaderCall<
 const readCall: LeaderCall<BlockQuery, BlockRange> = { name: 'read' }
 const waitCall: LeaderCall<Awaited, object> = { name: 'wait' }
 const findCall: LeaderCall<{ time: number | 'latest' }, Bounds & { found: TimedOffset | null }> = { name: 'find' }
+const pastHiddenCall: LeaderCall<{ offset: number }, { offset: number }> = { name: 'past-hidden' }
 const removeCall: LeaderCall<{ offset: number | 'end' }, Bounds> = { name: 'remove' }
 const producersCall: LeaderCall<object, { producers: readonly ProducerState[] }> = { name: 'producers' }
 
@@ -76,6 +79,7 @@ export class Blocks {
       const found = await findByTime(partition, time)
       return found === undefined ? undefined : { ...boundsOf(partition), found }
     })
+    calls.serve(pastHiddenCall, async (partition, { offset }) => ({ offset: await pastHidden(partition, offset) }))
     calls.serve(removeCall, async (partition, { offset }) => {
       await this.#asLeader(partition)
       const { end } = boundsOf(partition)
@@ -159,6 +163,23 @@ export class Blocks {
     timeoutMs: number,
   ): Promise<Bounds & { found: TimedOffset | null }> {
     return this.#logs.calls.ask(topic, findCall, { time }, timeoutMs)
+  }
+
+  /**
+   * Counts the offsets from `from` up to `end`, without the markers and aborted records at the start. If no replica can
+   * be read, counts those too.
+   */
+  async lagBetween(topic: TopicName, from: number, end: number): Promise<number> {
+    if (from >= end) return 0
+    const first = await this.#pastHidden(topic, from, end).catch(expecting(...operatingErrors, 'WireError'))
+    return Math.max(0, end - (first ?? from))
+  }
+
+  async #pastHidden(topic: TopicName, offset: number, end: number): Promise<number> {
+    const replica = this.#logs.partition(topic)
+    if (replica !== undefined && replica.committedEnd >= end) return pastHidden(replica, offset)
+    if (this.#logs.leaderOf(topic) === undefined) return offset
+    return (await this.#logs.calls.ask(topic, pastHiddenCall, { offset }, limits.logKnownMs)).offset
   }
 
   /** Removes the records before an offset. Removes nothing if the offset is beyond the end of the partition. */

@@ -65,11 +65,13 @@ export class Producers {
   /** Ordered by `last`. */
   #aborted: AbortedRange[]
   #hasForgotten = false
+  #hasMarkers = false
 
   constructor(base?: ProducersBase, aborted: readonly AbortedRange[] = []) {
     this.#aborted = [...aborted]
     if (base === undefined) return
     this.#hasForgotten = base.hasForgotten
+    this.#hasMarkers = base.hasForgotten || base.states.some(({ ended }) => ended > 0)
     for (const state of base.states) this.#committed.set(state.producer, state)
     for (const { producer, open } of base.states.toSorted((a, b) => (a.open ?? 0) - (b.open ?? 0)))
       if (open !== undefined) this.#open.set(producer, open)
@@ -77,6 +79,11 @@ export class Producers {
 
   get base(): ProducersBase {
     return { states: [...this.#committed.values()], hasForgotten: this.#hasForgotten }
+  }
+
+  /** False if no transaction has ended in the partition. */
+  get hasMarkers(): boolean {
+    return this.#hasMarkers
   }
 
   get aborted(): readonly AbortedRange[] {
@@ -144,6 +151,7 @@ export class Producers {
   commit(block: BlockHeader, offset: number): void {
     const { producer, marker } = block
     if (producer < 0) return
+    this.#hasMarkers ||= marker !== undefined
     const before = this.#committed.get(producer)
     const state = after(before, block, offset)
     this.#committed.delete(producer)
