@@ -21,6 +21,8 @@ interface Measured extends PlanPartition<PeerId> {
   readonly topic: TopicName
   readonly entry: LogEntry
   readonly leader: PeerId | undefined
+  /** The leader ignores a placement on fewer peers, such as a placement from before the cluster became a pair. */
+  readonly peersMin: number
 }
 
 interface Planned {
@@ -119,10 +121,11 @@ export class Rebalancer {
   }
 
   /** Returns the partition's placement if its voters or its leader have yet to move. */
-  #unreached({ topic, voters, leader }: Measured): Placement | undefined {
+  #unreached({ topic, voters, leader, peersMin }: Measured): Placement | undefined {
     const { placements } = this.#logs
     const placement = placements.of(topic)
-    if (placement === undefined || !isSameSet(placement.to, voters)) return placements.pending(topic, voters)
+    if (placement === undefined || placement.to.length < peersMin) return undefined
+    if (!isSameSet(placement.to, voters)) return placements.pending(topic, voters)
     const [first] = placement.to as [PeerId]
     return first === leader || this.#options.members.isLowOnDisk(first) ? undefined : placement
   }
@@ -172,10 +175,11 @@ export class Rebalancer {
     const voters = leaderFirst((view?.voters ?? []).map(peerOf), leader)
     const sizes = leader && (await logs.backlogs.sizes(topic).catch(expecting('NoMajority', 'NoLog')))
     // A partition that lacks voters, or has only a standby beside its voter, first gets its copies by the usual rules.
-    const isWhole = voters.length >= Math.min(logs.copies.wanted(topic), running.length, 3)
+    const peersMin = Math.min(logs.copies.wanted(topic), running.length, 3)
+    const isWhole = voters.length >= peersMin
     const isFixed = !sizes || !isWhole || view?.missing.length !== 0 || voters.some((each) => !running.includes(each))
     const holders = [...voters, ...presence.carriersOf(topic), ...(placement.isCarried(topic) ? [members.me] : [])]
-    return { entry, topic, leader, voters, holders, isFixed, bytes: sizes ? sizes.bytes : 0 }
+    return { entry, topic, leader, peersMin, voters, holders, isFixed, bytes: sizes ? sizes.bytes : 0 }
   }
 
   async #each<T, R>(all: readonly T[], act: (each: T) => Promise<R>): Promise<R[]> {
