@@ -66,6 +66,8 @@ const deleteOptions = z.strictObject({
 })
 
 /** The methods reject with `BrokerError` if the user lacks a permission. `NamespaceSchemas` has their other errors. */
+const decodeOptions = z.strictObject({ isKey: z.boolean().optional().describe('takes true or false') })
+
 export class ScopeSchemas {
   readonly #schemas: NamespaceSchemas
   readonly #mesh: MeshSchemas
@@ -204,7 +206,7 @@ export class ScopeSchemas {
         await this.configure(subject, { compatibility: level ?? undefined, isFrozen: undefined })
       },
       setRequired: (name, isRequired, options) => this.setRequired(name, isRequired, options),
-      decode: (name, records) => this.#decode(name, records),
+      decode: (...given) => this.#decode(...given),
     }
   }
 
@@ -231,16 +233,22 @@ export class ScopeSchemas {
     })
   }
 
-  async #decode(name: string, records: Parameters<Schemas['decode']>[1]): Promise<(string | null)[]> {
+  async #decode(...[name, records, options = {}]: Parameters<Schemas['decode']>): Promise<(string | null)[]> {
     if (!Array.isArray(records) || !records.every((record) => types.isUint8Array(record?.value)))
       throw invalidArgument('records', records, 'an array of objects whose `value` is a Uint8Array')
+    checkObject('options', options)
+    const { isKey } = checkOptions(decodeOptions, options)
     const { journal, values } = this.#schemas
     // A message has the stored name of its topic, which includes the namespace.
-    const subject = subjectOf(namespaceOf(String(name)) === this.#guard.namespace ? nameOf(String(name)) : name)
+    const owner = namespaceOf(String(name)) === this.#guard.namespace ? nameOf(String(name)) : name
+    const subject = isKey ? `${owner}-key` : subjectOf(owner)
     const decoded: (string | null)[] = []
     let [isFresh, chars] = [false, 0]
-    for (const { value, headers } of records) {
+    for (const record of records) {
       if (chars > limits.schemaDecodedCharsMax) break
+      const { value } = record
+      // Pulsar's header names the schema of the value, never that of the key.
+      const headers = isKey ? undefined : record.headers
       let text = await values.decode(subject, value, headers)
       if (text === null && !isFresh && (framedIdOf(value) ?? headers?.[schemaVersionHeader]) !== undefined) {
         isFresh = true

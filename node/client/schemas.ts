@@ -19,11 +19,11 @@ export function remoteSchemas(owner: RemoteOwner, namespace: string): Schemas {
     async setRequired(name, isRequired, options) {
       await owner.ask('POST /v1/schema/require', { namespace, name, isRequired, options })
     },
-    decode(name, records) {
+    decode(name, records, options) {
       if (!Array.isArray(records) || !records.every((record) => types.isUint8Array(record?.value)))
         throw invalidArgument('records', records, 'an array of objects whose `value` is a Uint8Array')
       const encoded = records.map(({ value, headers }) => ({ value: buffer(value).toString('base64'), headers }))
-      return owner.ask('POST /v1/schema/decode', { namespace, name, records: encoded })
+      return owner.ask('POST /v1/schema/decode', { ...options, namespace, name, records: encoded })
     },
   }
 }

@@ -35,6 +35,8 @@ export const schemaLimits = {
   schemaTurnSteps: 500_000,
   /** The JSON text that one call of `decode` returns. Further values are returned as null. */
   schemaDecodedCharsMax: 64 * MiB,
+  /** The bytes of an Avro decimal, and its digits after the point. A larger decimal is decoded as base64. Guess. */
+  schemaDecimalSizeMax: 128,
   /** How deeply a value may nest, which protects the stack. */
   schemaDepthMax: 200,
   /** The reasons that are listed when a schema is incompatible. */

@@ -139,10 +139,12 @@ export interface Schemas {
   setRequired(name: string, isRequired: boolean, options?: RequireOptions): Promise<void>
   /**
    * Decodes values of the topic, queue or log `name` with the schemas that they name, and returns each value as JSON
-   * text. The result is null for a value that names no known schema or does not fit it.
+   * text. The result is null for a value that names no known schema or does not fit it. With `isKey`, each `value`
+   * has the bytes of a record's key.
    */
   decode(
     name: string,
     records: readonly { value: Uint8Array; headers?: Headers | undefined }[],
+    options?: { isKey?: boolean | undefined },
   ): Promise<(string | null)[]>
 }

@@ -122,8 +122,12 @@ export function jsonIn(bytes: Uint8Array): unknown {
 
 /** Returns a value that `JSON.stringify` writes with all of its digits. */
 export function exactly(integer: bigint): unknown {
-  const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
-  return Number.isSafeInteger(Number(integer)) ? Number(integer) : rawJSON(String(integer))
+  return Number.isSafeInteger(Number(integer)) ? Number(integer) : rawJson(String(integer))
+}
+
+/** Returns a value that `JSON.stringify` writes as this number. */
+export function rawJson(number: string): unknown {
+  return (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(number)
 }
 
 /** Parses JSON. An integer beyond 2^53 becomes an object with its digits, so that its neighbours stay different. */

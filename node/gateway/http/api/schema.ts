@@ -63,10 +63,11 @@ export const schemaApi = {
     body: inNamespace.extend({ name: z.string(), isRequired: z.boolean(), options: requireOptions.optional() }),
   },
   'POST /v1/schema/decode': {
-    summary: 'Decodes values, given as base64, with the schemas that they name. Returns JSON text or null for each.',
+    summary:
+      'Decodes values, or with `isKey` keys, given as base64, with the schemas that they name. Returns JSON text or null for each.',
     needs: seesNamespace,
     isRoutine: true,
-    body: inNamespace.extend({ name: z.string(), records: z.array(record) }),
+    body: inNamespace.extend({ name: z.string(), records: z.array(record), isKey: z.boolean().optional() }),
     answers: answer<(string | null)[]>('(string | null)[]'),
   },
 } satisfies Definitions

@@ -19,6 +19,7 @@ export function schemaHandlers(peer: Peer): Handlers<typeof schemaApi> {
       schemasOf(body).decode(
         body.name,
         body.records.map(({ value, headers }) => ({ value: Buffer.from(value, 'base64'), headers })),
+        { isKey: body.isKey },
       ),
   }
 }

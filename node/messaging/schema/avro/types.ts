@@ -3,7 +3,7 @@
  * 2^53, names no field in its errors and has no limits, and its resolver differs from Apache Avro's verdicts.
  */
 import avsc from 'avsc'
-import { type Imported, isObject } from '../compiled.ts'
+import { type Imported, isObject, type JsonObject } from '../compiled.ts'
 import { unescaped, withEscapedNames } from './names.ts'
 
 interface Named {
@@ -37,6 +37,21 @@ export function defaultOf(field: AvroField): unknown {
   return defaults.get(field)
 }
 
+/** The number of digits after the point, for each type that has the logical type `decimal`. */
+const scales = new WeakMap<AvroType, number>()
+
+/** Returns undefined unless the type is a decimal. */
+export function scaleOf(type: AvroType): number | undefined {
+  return scales.get(type)
+}
+
+/** Avro's specification says to ignore an invalid logical type. */
+function scaleIn({ type, logicalType, precision, scale = 0 }: JsonObject): number | undefined {
+  if (logicalType !== 'decimal' || (type !== 'bytes' && type !== 'fixed')) return undefined
+  if (typeof scale !== 'number' || typeof precision !== 'number') return undefined
+  return Number.isInteger(scale) && scale >= 0 && scale <= precision ? scale : undefined
+}
+
 const builtIn = 'null boolean int long float double bytes string record error enum fixed array map'.split(' ')
 
 /** Returns the type, and all records that the schema itself defines. Throws if the schema is invalid. */
@@ -47,6 +62,12 @@ export function parseAvro(text: string, imported: readonly Imported[]): { type: 
     if (!isObject(schema) || stripped.has(schema)) return undefined
     const { type, fields } = schema
     if (typeof type === 'string' && !builtIn.includes(type)) return typeOf(type, options)
+    const scale = scaleIn(schema)
+    if (scale !== undefined) {
+      const decimal = typeOf({ ...schema, logicalType: undefined }, options)
+      scales.set(decimal, scale)
+      return decimal
+    }
     if ((type !== 'record' && type !== 'error') || !Array.isArray(fields)) return undefined
     const copy = { ...schema, fields: fields.map((field) => ({ ...field, default: undefined })) }
     stripped.add(copy)
@@ -71,6 +92,8 @@ function restored(type: AvroType, copies: Map<AvroType, AvroType>): AvroType {
   // The copy is known before its parts are, because a record can contain itself.
   const copy = { typeName } as AvroType
   copies.set(type, copy)
+  const scale = scales.get(type)
+  if (scale !== undefined) scales.set(copy, scale)
   const namesOf = ({ name, aliases }: Named) => ({ name: unescaped(name), aliases: aliases.map(unescaped) })
   const fieldOf = (field: AvroField) => {
     const own = { ...namesOf(field), type: restored(field.type, copies) }

@@ -1,9 +1,20 @@
 /** Decodes Avro's binary encoding, and checks JSON values against Avro types. The functions throw `Misfit`. */
-import { type Budget, exactly, isIntegerOf, isObject, type JsonObject, Misfit, textIn, within } from '../compiled.ts'
+import { limits } from '../../../base/limits.ts'
+import {
+  type Budget,
+  exactly,
+  isIntegerOf,
+  isObject,
+  type JsonObject,
+  Misfit,
+  rawJson,
+  textIn,
+  within,
+} from '../compiled.ts'
 import type { Cursor } from '../cursor.ts'
-import { type AvroRecord, type AvroType, defaultOf, nameOf } from './types.ts'
+import { type AvroRecord, type AvroType, defaultOf, nameOf, scaleOf } from './types.ts'
 
-/** Returns a union as the value of its branch, and bytes as base64. */
+/** Returns a union as the value of its branch, a decimal as a number with all its digits, and bytes as base64. */
 export function readAvro(type: AvroType, cursor: Cursor, budget: Budget, depth = 0): unknown {
   budget.spend(2, depth)
   const read = (inner: AvroType, part: string | number): unknown => {
@@ -30,9 +41,9 @@ export function readAvro(type: AvroType, cursor: Cursor, budget: Budget, depth =
     case 'double':
       return cursor.take(8).readDoubleLE()
     case 'bytes':
-      return sized().toString('base64')
+      return bytesOrDecimal(type, sized())
     case 'fixed':
-      return cursor.take(type.size).toString('base64')
+      return bytesOrDecimal(type, cursor.take(type.size))
     case 'string':
       return textIn(sized())
     case 'enum':
@@ -58,6 +69,23 @@ export function readAvro(type: AvroType, cursor: Cursor, budget: Budget, depth =
       return record
     }
   }
+}
+
+function bytesOrDecimal(type: AvroType, bytes: Buffer): unknown {
+  const scale = scaleOf(type)
+  if (scale === undefined || bytes.length === 0 || Math.max(scale, bytes.length) > limits.schemaDecimalSizeMax)
+    return bytes.toString('base64')
+  // A value that is only checked is never converted.
+  return { toJSON: () => rawJson(decimalText(bytes, scale)) }
+}
+
+/** `bytes` is a big-endian integer in two's complement. */
+function decimalText(bytes: Buffer, scale: number): string {
+  const unscaled = BigInt.asIntN(8 * bytes.length, BigInt(`0x${bytes.toString('hex')}`))
+  const sign = unscaled < 0n ? '-' : ''
+  const magnitude = String(unscaled).slice(sign.length)
+  const digits = magnitude.padStart(scale + 1, '0')
+  return scale === 0 ? sign + digits : `${sign}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
 }
 
 function eachItem(cursor: Cursor, read: () => void): void {
