@@ -1,3 +1,4 @@
+import { checkNewName } from '../../node/base/new-names.ts'
 import type { NamespaceSummary } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { mayDelete } from '../input/confirm.ts'
@@ -7,7 +8,7 @@ import { type Limit, limitsOf } from '../options/keeping.ts'
 import { addQuotaOptions, type QuotaOptions, quotaIn, quotaRows } from '../options/quota.ts'
 import { table, write, writeJson } from '../output.ts'
 
-const contents = ['topics', 'queues', 'exchanges', 'logs', 'policies', 'users'] as const
+const contents = ['topics', 'queues', 'exchanges', 'logs', 'policies', 'users', 'schemas'] as const
 
 export const namespace: Noun = {
   name: 'namespace',
@@ -35,7 +36,7 @@ export const namespace: Noun = {
     },
     delete: {
       description:
-        'Delete a namespace and its contents on all peers. This deletes its topics, queues, exchanges, logs, policies and quota, and all permissions in it. The default namespace `/` cannot be deleted.',
+        'Delete a namespace and its contents on all peers. This deletes its topics, queues, exchanges, logs, policies, schemas, retained values, sessions, schedules and quota, and all permissions in it. The default namespace `/` cannot be deleted.',
       define: (command) =>
         command
           .argument('<namespace>')
@@ -50,10 +51,16 @@ async function list(options: PlaceOptions): Promise<void> {
   if (options.json) return writeJson(namespaces)
   const rows = namespaces.map((each) => {
     const { maxQueues = '-', maxConnections = '-' } = each.quota
-    return [each.name, ...contents.map((kind) => each[kind].length), maxQueues, maxConnections].map(String)
+    return [each.name, ...countsOf(each).map(([, count]) => count ?? '?'), maxQueues, maxConnections].map(String)
   })
-  const headings = ['NAMESPACE', ...contents.map((kind) => kind.toUpperCase()), 'MAX QUEUES', 'MAX CONNECTIONS']
-  await write(table(headings, rows))
+  const headings = ['NAMESPACE', ...[...contents, 'retained'].map((kind) => kind.toUpperCase())]
+  await write(table([...headings, 'MAX QUEUES', 'MAX CONNECTIONS'], rows))
+}
+
+/** A count is undefined if it is unknown. */
+function countsOf(summary: NamespaceSummary): [kind: string, count: number | undefined][] {
+  const lists = contents.map((kind): [string, number | undefined] => [kind, summary[kind]?.length])
+  return [...lists, ['retained values', summary.retained]]
 }
 
 async function show(name: string, options: PlaceOptions): Promise<void> {
@@ -64,7 +71,8 @@ async function create(name: string, options: PlaceOptions & QuotaOptions<number>
   const quota = quotaIn(options)
   await withPeer(options, async ({ peer }) => {
     const existing = (await peer.namespaces.list()).find((each) => each.name === name)
-    if (existing !== undefined) requireSameSettings('namespace', name, quota, existing.quota)
+    if (existing === undefined) checkNewName('namespace', name)
+    else requireSameSettings('namespace', name, quota, existing.quota)
     const created = await peer.namespaces.create(name, quota)
     if (options.json) await writeJson(created)
     else noteCreated('namespace', name, existing === undefined)
@@ -79,7 +87,7 @@ async function set(name: string, options: PlaceOptions & QuotaOptions<Limit>): P
 async function remove(name: string, options: PlaceOptions & { yes?: boolean }): Promise<void> {
   await withPeer(options, async ({ peer }, stop) => {
     const summary = await peer.namespaces.get(name)
-    const counts = contents.flatMap((kind) => (summary[kind].length > 0 ? `${kind}: ${summary[kind].length}` : []))
+    const counts = countsOf(summary).flatMap(([kind, count]) => (count === 0 ? [] : `${kind}: ${count ?? 'unknown'}`))
     // The peer refuses to delete the default namespace, so there is nothing to confirm.
     const reasons = counts.length === 0 || name === '/' ? [] : [`namespace ${name} is not empty (${counts.join(', ')})`]
     if (!(await mayDelete({ reasons, yes: options.yes, stop }))) return
@@ -90,6 +98,7 @@ async function remove(name: string, options: PlaceOptions & { yes?: boolean }): 
 
 function print(summary: NamespaceSummary, { json }: PlaceOptions): Promise<void> {
   if (json) return writeJson(summary)
-  const rows = [...quotaRows(summary.quota), ...contents.map((kind) => [kind, summary[kind].join(', ') || '-'])]
+  const lists = contents.map((kind) => [kind, (summary[kind]?.join(', ') ?? 'unknown') || '-'])
+  const rows = [...quotaRows(summary.quota), ...lists, ['retained values', String(summary.retained ?? 'unknown')]]
   return write(table(['NAMESPACE', summary.name], rows))
 }

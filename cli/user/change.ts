@@ -1,5 +1,6 @@
 /** The verbs of `grapevine user` that change a user. */
-import { GrapevineError, type Rights, type Users } from '../../node/index.ts'
+import { checkNewName, checkNewNamespace } from '../../node/base/new-names.ts'
+import { GrapevineError, type Peer, type Rights, type Users } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { readPassword } from '../input/password.ts'
 import { note, writeJson } from '../output.ts'
@@ -15,6 +16,7 @@ interface Options extends PlaceOptions, Partial<Rights> {
 
 export async function create(name: string, options: Options): Promise<void> {
   const { administrator, readOnly, sqs } = options
+  checkNewName('name', name)
   const password = options.password ? await readPassword() : undefined
   const done = `created user ${name}${readOnly ? '' : ': grant permissions with `grapevine user set-permissions`'}`
   await change(name, options, done, (users) => users.add(name, { password, administrator, readOnly, sqs }))
@@ -30,6 +32,8 @@ export async function set(name: string, options: Options): Promise<void> {
     has === undefined ? [] : `${has ? 'now' : 'no longer'} ${role}`
   const done = `${name} is ${[said(administrator, 'an administrator'), said(readOnly, 'read-only')].flat().join(' and ')}`
   await change(name, options, done, async (users) => {
+    // In two steps, a refusal of the second would leave the user without a role.
+    if (administrator === false && readOnly) return users.setRole(name, 'read-only')
     if (administrator !== undefined) await users.setAdministrator(name, administrator)
     if (readOnly !== undefined) await users.setReadOnly(name, readOnly)
   })
@@ -54,7 +58,10 @@ export async function setPermissions(name: string, options: Options): Promise<vo
       option: 'rights',
     })
   const done = `set the permissions of ${name} in namespace ${namespace}`
-  await change(name, options, done, (users) => users.setRights(name, namespace, { configure, write, read }))
+  await change(name, options, done, async (users, peer) => {
+    await checkNewNamespace(peer, namespace)
+    await users.setRights(name, namespace, { configure, write, read })
+  })
 }
 
 export function clearPermissions(name: string, options: Options): Promise<void> {
@@ -67,10 +74,10 @@ async function change(
   name: string,
   options: Options,
   done: string,
-  act: (users: Users) => Promise<void>,
+  act: (users: Users, peer: Peer) => Promise<void>,
 ): Promise<void> {
   await withPeer(options, async ({ peer }) => {
-    await act(peer.users)
+    await act(peer.users, peer)
     if (options.json) await writeJson(await existingUser(peer.users, name))
     else note(done)
   })

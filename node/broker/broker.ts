@@ -153,6 +153,11 @@ export class Broker {
     return this.#parts.queues.held()
   }
 
+  /** Lists the namespaces for which `hasNamespace` is true. */
+  listNamespaces(): Promise<{ name: string }[]> {
+    return this.#parts.namespaces.quotas()
+  }
+
   /** Whether the namespace was created, or has contents, a quota or a user with permissions. */
   hasNamespace(name: string): Promise<boolean> {
     return this.#parts.hasNamespace(name)

@@ -3,8 +3,12 @@
  * it, so a namespace also exists while it has contents or a quota. `create` writes the registry entry `namespace/NAME`.
  */
 import { z } from 'zod'
+import { waitAtMost } from '../base/async.ts'
 import { optionError } from '../base/errors.ts'
-import type { NamespaceSummary, Namespaces, Quota } from '../base/types.ts'
+import { limits } from '../base/limits.ts'
+import type { Clock } from '../base/ports.ts'
+import { expecting, operatingErrors } from '../base/tasks.ts'
+import type { NamespaceSummary, Namespaces, Quota, TopicName } from '../base/types.ts'
 import { checkNamespace, checkObject, checkOptions } from '../base/validate.ts'
 import { defaultNamespace, namespaceOf } from '../base/wire/namespace.ts'
 import { type EntryKind, invalidName } from '../cluster/registry/kind.ts'
@@ -13,6 +17,7 @@ import type { View } from '../cluster/registry/view.ts'
 import type { Subjects } from '../messaging/subject/subjects.ts'
 import { type Content, type ContentParts, contentsOf } from './namespace-contents.ts'
 import { quotaChange, quotaOf, quotaOptions } from './quotas.ts'
+import type { Scheduler } from './schedules.ts'
 import { entryNameOf, namesIn } from './user-entries.ts'
 
 const namespaceEntries = 'namespace/'
@@ -29,6 +34,8 @@ export interface NamespaceParts extends ContentParts, Pick<RegistrySync, 'tell'>
   view: View
   readonly entries: Registry
   readonly subjects: Subjects
+  readonly clock: Clock
+  scheduler(): Scheduler
 }
 
 export class MeshNamespaces implements Namespaces {
@@ -39,7 +46,19 @@ export class MeshNamespaces implements Namespaces {
   }
 
   async list(): Promise<NamespaceSummary[]> {
-    return [...(await this.#all())].map(([name, contents]) => this.#summaryOf(name, contents))
+    const all = await this.#all(this.#parts.subjects.namespaces())
+    const known = this.#parts.placement.known()
+    return Promise.all([...all].map(([name, contents]) => this.#summaryOf(name, contents, known)))
+  }
+
+  /** Returns the names that `list` would return, and reads neither schemas nor retained values. */
+  async names(): Promise<string[]> {
+    return [...(await this.#all(this.#parts.subjects.namespaces())).keys()]
+  }
+
+  /** Leaves out a namespace that has only sessions or retained values, so that all peers list the same names. */
+  async quotas(): Promise<Pick<NamespaceSummary, 'name' | 'quota'>[]> {
+    return [...(await this.#all()).keys()].map((name) => ({ name, quota: quotaOf(this.#parts.entries, name) }))
   }
 
   async get(name: string): Promise<NamespaceSummary> {
@@ -56,21 +75,21 @@ export class MeshNamespaces implements Namespaces {
   async create(name: string, quota: Quota = {}): Promise<NamespaceSummary> {
     checkNamespace(name)
     checkObject('quota', quota)
-    const limits = checkOptions(quotaOptions, quota)
+    const checked = checkOptions(quotaOptions, quota)
     await this.#parts.view.current()
     const all = await this.#all()
     // Write the entry even if it exists, so that this creation is newer than any deletion that has not reached us yet.
     await this.#put(name, '{}')
-    await this.#changeQuota(name, limits)
+    await this.#changeQuota(name, checked)
     return this.#summaryOf(name, all.get(name) ?? [])
   }
 
   async configure(name: string, change: z.input<typeof quotaChange>): Promise<NamespaceSummary> {
     checkObject('change', change)
-    const limits = checkOptions(quotaChange, change)
+    const checked = checkOptions(quotaChange, change)
     await this.#parts.view.current()
     const contents = await this.#find(name)
-    await this.#changeQuota(name, limits)
+    await this.#changeQuota(name, checked)
     return this.#summaryOf(name, contents)
   }
 
@@ -84,11 +103,20 @@ export class MeshNamespaces implements Namespaces {
 
   /** Deletes the contents and the settings of a namespace. Without `force`, rejects if there are contents. */
   async clear(name: string, force = true): Promise<void> {
+    checkNamespace(name)
     await this.#parts.view.current()
-    const contents = await this.#find(name)
+    const cancelSchedules = await this.#parts.scheduler().contentsOf(name)
+    const contents = cancelSchedules === undefined ? await this.#find(name) : ((await this.#all()).get(name) ?? [])
     const deleteSubjects = await this.#parts.subjects.contentsOf(name)
-    if ((contents.length > 0 || deleteSubjects !== undefined) && !force)
-      throw optionError('force', `namespace ${name} is not empty: set \`force\` to delete it with its contents`)
+    const kinds: string[] = [...new Set(contents.map(({ kind }) => kind))]
+    if (deleteSubjects !== undefined) kinds.push('sessions or retained values')
+    if (cancelSchedules !== undefined) kinds.push('schedules')
+    if (kinds.length > 0 && !force) {
+      const sentence = `namespace ${name} is not empty (${kinds.join(', ')}): set \`force\` to delete it with its contents`
+      throw optionError('force', sentence)
+    }
+    // Schedules come first, because they would fill the queues again.
+    await cancelSchedules?.()
     for (const kind of Map.groupBy(contents, ({ kind }) => kind).values())
       await Promise.all(kind.map((content) => content.delete()))
     await deleteSubjects?.()
@@ -97,14 +125,14 @@ export class MeshNamespaces implements Namespaces {
     await Promise.all([users.setQuota(name, {}), logs.backlogs.defaults.set(name, undefined)])
   }
 
-  /** Returns the contents of each namespace. The map is sorted by the name of the namespace. */
-  async #all(): Promise<Map<string, Content[]>> {
+  /** Returns the contents of each namespace. The map is sorted by name, and includes the names in `others`. */
+  async #all(others: readonly string[] = []): Promise<Map<string, Content[]>> {
     const { entries, users, view } = this.#parts
     await view.refresh()
     const limited = Object.keys(await users.quotas())
     const used = Map.groupBy(await contentsOf(this.#parts), ({ namespace }) => namespace)
     const created = [...entries.names(namespaceEntries)].flatMap((name) => namesIn(name.slice(namespaceEntries.length)))
-    const names = [defaultNamespace, ...created, ...limited, ...used.keys()].sort()
+    const names = [defaultNamespace, ...created, ...limited, ...used.keys(), ...others].sort()
     return new Map(names.map((name) => [name, used.get(name) ?? []]))
   }
 
@@ -112,10 +140,19 @@ export class MeshNamespaces implements Namespaces {
     checkNamespace(name)
     const contents = (await this.#all()).get(name)
     if (contents !== undefined) return contents
+    if ((await this.#parts.subjects.contentsOf(name)) !== undefined) return []
     throw optionError('name', `there is no namespace ${name}: \`grapevine namespace list\` shows the namespaces`)
   }
 
-  #summaryOf(name: string, contents: readonly Content[]): NamespaceSummary {
+  async #summaryOf(
+    name: string,
+    contents: readonly Content[],
+    known: ReadonlySet<TopicName> = this.#parts.placement.known(),
+  ): Promise<NamespaceSummary> {
+    const [schemas, retained] = await Promise.all([
+      this.#inTime(this.#parts.schemas.subjectsIn(name)),
+      this.#inTime(this.#parts.subjects.countRetained(name, known)),
+    ])
     const namesOf = (kind: Content['kind']) => contents.flatMap((each) => (each.kind === kind ? each.name : [])).sort()
     return {
       name,
@@ -126,7 +163,13 @@ export class MeshNamespaces implements Namespaces {
       logs: namesOf('logs'),
       policies: namesOf('policies'),
       users: namesOf('users'),
+      ...(schemas !== undefined && { schemas }),
+      ...(retained !== undefined && { retained }),
     }
+  }
+
+  #inTime<T>(reading: Promise<T>): Promise<T | undefined> {
+    return waitAtMost(this.#parts.clock, limits.inventoryCountMs, reading.catch(expecting(...operatingErrors)))
   }
 
   async #changeQuota(name: string, change: z.output<typeof quotaChange>): Promise<void> {

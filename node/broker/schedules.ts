@@ -136,6 +136,25 @@ export class Scheduler {
     return named[0] !== undefined && this.#cancel(named[0])
   }
 
+  /**
+   * Returns a function that cancels the namespace's schedules, or undefined if it has none. A single delayed message to
+   * an exchange ends with that exchange. There can be too many such messages to mark each in the registry.
+   */
+  async contentsOf(namespace: string): Promise<(() => Promise<void>) | undefined> {
+    const now = this.#options.parts.clock.now()
+    const found: Scheduled[] = []
+    for await (const { body: _, ...each } of this.list()) {
+      if (each.namespace !== namespace) continue
+      const isDelayed = each.envelope.exchange && each.naming === undefined && nextOccurrence(each, now) === undefined
+      if (!isDelayed) found.push(each)
+    }
+    if (found.length === 0) return undefined
+    return async () => {
+      for (let at = 0; at < found.length; at += limits.scheduleConcurrency)
+        await Promise.all(found.slice(at, at + limits.scheduleConcurrency).map((each) => this.#cancel(each)))
+    }
+  }
+
   async #cancel(scheduled: Scheduled): Promise<true> {
     await (scheduled.naming === undefined ? this.#mark(scheduled.id, 'cancelled') : this.#names.cancel(scheduled))
     return true

@@ -71,6 +71,13 @@ export class MeshSchemas {
     return new ScopeSchemas(await this.in(guard.namespace), this, guard, this.#parts.logs)
   }
 
+  /** Lists the subjects that have a version, sorted. */
+  async subjectsIn(namespace: string): Promise<string[]> {
+    if (!this.isUsed(namespace)) return []
+    const catalog = await (await this.in(namespace)).current()
+    return [...catalog.subjects.keys()].filter((subject) => catalog.versionsOf(subject).length > 0).sort()
+  }
+
   /** Returns one item for each namespace that has a schema log. */
   contents(): Content[] {
     const { logs } = this.#parts

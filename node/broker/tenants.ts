@@ -5,8 +5,9 @@
 import { z } from 'zod'
 import { optionError } from '../base/errors.ts'
 import { limits } from '../base/limits.ts'
-import type { Namespaces, TenantChange, TenantOptions, TenantSummary, Tenants } from '../base/types.ts'
+import type { TenantChange, TenantOptions, TenantSummary, Tenants } from '../base/types.ts'
 import { checkObject, checkOptions, invalidArgument } from '../base/validate.ts'
+import type { MeshNamespaces } from './namespaces.ts'
 import { changedQuota, quotaChange } from './quotas.ts'
 import { defaultTenant, type Tenancy, tenantOf, tenantPattern } from './tenancy.ts'
 import type { MeshUsers } from './users.ts'
@@ -22,17 +23,17 @@ const deleteOptions = z.strictObject({ force: z.boolean().default(false).describ
 
 export class MeshTenants implements Tenants {
   readonly #users: MeshUsers
-  readonly #namespaces: Namespaces
+  readonly #namespaces: MeshNamespaces
   readonly #tenancy: Tenancy
 
-  constructor(users: MeshUsers, namespaces: Namespaces) {
+  constructor(users: MeshUsers, namespaces: MeshNamespaces) {
     this.#users = users
     this.#namespaces = namespaces
     this.#tenancy = users.accounts.tenancy
   }
 
   async list(): Promise<TenantSummary[]> {
-    const namespaces = (await this.#namespaces.list()).map(({ name }) => name)
+    const namespaces = await this.#namespaces.names()
     const owned = Map.groupBy(namespaces, tenantOf)
     const { records } = this.#tenancy
     return [...new Set([...records.keys(), ...owned.keys()])].sort().map((name) => {

@@ -163,23 +163,32 @@ export class MeshUsers implements Users {
 
   async setAdministrator(name: string, administrator: boolean): Promise<void> {
     if (typeof administrator !== 'boolean') throw invalidArgument('administrator', administrator, 'true or false')
-    const { since, isReadOnly } = await this.#find(name)
-    if (isReadOnly && !administrator) return
-    await this.#put(entryNameOf(administratorEntries, name), { isAdministrator: administrator }, since)
+    const account = await this.#find(name)
+    if (account.isReadOnly && !administrator) return
+    await this.#putRole(account, { isAdministrator: administrator })
   }
 
   /** The role never hides permissions. */
   async setReadOnly(name: string, readOnly: boolean): Promise<void> {
     if (typeof readOnly !== 'boolean') throw invalidArgument('readOnly', readOnly, 'true or false')
-    const { since, isReadOnly, isAdministrator, namespaces } = await this.#find(name)
-    if (readOnly === isReadOnly) return
-    const grants = [namespaces, this.#grantsTo(name), this.accounts.tenancy.administeredBy(name)].flat()
-    if (readOnly && (isAdministrator || grants.length > 0))
+    const account = await this.#find(name)
+    if (readOnly === account.isReadOnly) return
+    if (readOnly && (account.isAdministrator || this.#hasGrants(account)))
       throw invalidOption(
         'readOnly',
         `needs a user without other rights: first revoke those of ${JSON.stringify(name)}`,
       )
-    await this.#put(entryNameOf(administratorEntries, name), { isAdministrator: false, isReadOnly: readOnly }, since)
+    await this.#putRole(account, { isAdministrator: false, isReadOnly: readOnly })
+  }
+
+  async setRole(name: string, role: Parameters<Users['setRole']>[1]): Promise<void> {
+    if (!['administrator', 'read-only', 'none'].includes(role))
+      throw invalidArgument('role', role, 'administrator, read-only or none')
+    const account = await this.#find(name)
+    const isReadOnly = role === 'read-only'
+    if (isReadOnly && !account.isReadOnly && this.#hasGrants(account))
+      throw invalidOption('role', `cannot be read-only: first revoke the permissions of ${JSON.stringify(name)}`)
+    await this.#putRole(account, { isAdministrator: role === 'administrator', isReadOnly })
   }
 
   async setRights(name: string, namespace: string, rights: Partial<Rights>): Promise<void> {
@@ -235,6 +244,14 @@ export class MeshUsers implements Users {
 
   close(): void {
     this.#isClosed = true
+  }
+
+  #putRole({ name, since }: Account, role: Role): Promise<void> {
+    return this.#put(entryNameOf(administratorEntries, name), role, since)
+  }
+
+  #hasGrants({ name, namespaces }: Account): boolean {
+    return [namespaces, this.#grantsTo(name), this.accounts.tenancy.administeredBy(name)].flat().length > 0
   }
 
   #grantsTo(name: string): Acl[] {

@@ -13,6 +13,7 @@ export function remoteUsers(owner: RemoteOwner): Users {
     setAdministrator: async (name, administrator) =>
       void (await owner.ask('POST /v1/users/set-administrator', { name, administrator })),
     setReadOnly: async (name, readOnly) => void (await owner.ask('POST /v1/users/set-read-only', { name, readOnly })),
+    setRole: async (name, role) => void (await owner.ask('POST /v1/users/set-role', { name, role })),
     setRights: async (name, namespace, rights) =>
       void (await owner.ask('POST /v1/users/set-rights', { ...checked(rights), name, namespace })),
     clearRights: async (name, namespace) => void (await owner.ask('POST /v1/users/clear-rights', { name, namespace })),

@@ -11,6 +11,7 @@ import type { QueueRegistry } from '../cluster/registry/queues.ts'
 import type { DeliveredRecord } from '../messaging/lending/client/delivered-record.ts'
 import type { PublicQueue } from '../messaging/queue/queue.ts'
 
+export { checkNewName, checkNewNamespace } from '../base/new-names.ts'
 export type { Broker, Clock, QueueRegistry, Timer }
 
 /**

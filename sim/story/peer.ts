@@ -351,6 +351,7 @@ export class SimulatedPeer implements Peer {
     setPassword: (...given) => this.#ask((peer) => peer.users.setPassword(...given)),
     setAdministrator: (...given) => this.#ask((peer) => peer.users.setAdministrator(...given)),
     setReadOnly: (...given) => this.#ask((peer) => peer.users.setReadOnly(...given)),
+    setRole: (...given) => this.#ask((peer) => peer.users.setRole(...given)),
     setRights: (...given) => this.#ask((peer) => peer.users.setRights(...given)),
     clearRights: (...given) => this.#ask((peer) => peer.users.clearRights(...given)),
     quotas: () => this.#ask((peer) => peer.users.quotas()),

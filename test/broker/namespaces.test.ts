@@ -7,7 +7,17 @@ import { until } from '../helper/until.ts'
 
 const test = suite('broker')
 const slow = { deadlineMs: 90_000 }
-const empty = { quota: {}, topics: [], queues: [], exchanges: [], logs: [], policies: [], users: [] }
+const empty = {
+  quota: {},
+  topics: [],
+  queues: [],
+  exchanges: [],
+  logs: [],
+  policies: [],
+  users: [],
+  schemas: [],
+  retained: 0,
+}
 
 async function clientOf(use: TestTools['use'], peer: Peer): Promise<Peer> {
   const { address, token } = use(await startGateway({ peer }))

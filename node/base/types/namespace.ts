@@ -19,6 +19,10 @@ export interface NamespaceSummary {
   policies: string[]
   /** The users that have permissions in the namespace. */
   users: string[]
+  /** The subjects that have schemas. Missing if they cannot be read in time. */
+  schemas?: string[]
+  /** The number of retained values. Missing if only other peers store them, or if they cannot be read in time. */
+  retained?: number
 }
 
 /**
@@ -43,7 +47,7 @@ export interface Namespaces {
    * Deletes the namespace and its quota on all peers. Rejects for the default namespace.
    *
    * If the namespace has contents or permissions, you must pass `force: true`. The call then also deletes the contents
-   * and removes the permissions. The users themselves remain.
+   * and removes the permissions. The contents include sessions and schedules. The users themselves remain.
    */
   delete(name: string, options?: { force?: boolean | undefined }): Promise<void>
 }

@@ -65,6 +65,8 @@ export interface Users {
   setAdministrator(name: string, administrator: boolean): Promise<void>
   /** Grants or revokes the read-only role. Rejects for an administrator, and for a user with permissions. */
   setReadOnly(name: string, readOnly: boolean): Promise<void>
+  /** Replaces the user's role in one step. Rejects with `read-only` for a user with permissions. */
+  setRole(name: string, role: 'administrator' | 'read-only' | 'none'): Promise<void>
   /** Replaces the user's permissions in a namespace, such as `/`. A permission that you omit matches no name. */
   setRights(name: string, namespace: string, rights: Partial<Rights>): Promise<void>
   /** Removes the user's permissions in a namespace, and closes the user's connections to that namespace. */

@@ -48,7 +48,7 @@ export function namespaceKinds({ users, tenancy, namespaces, logs }: DefinitionP
       id: ['name'],
       defaults: { logDefaults: {} },
       list: async () =>
-        (await namespaces.list())
+        (await namespaces.quotas())
           .map(({ name, quota }) => ({ name, ...quota, logDefaults: defaults.of(name) }))
           .filter(({ name, logDefaults, ...rest }) => name !== defaultNamespace || hasAny(logDefaults) || hasAny(rest)),
       find: async ({ name }, listed) => listed ?? (name === defaultNamespace ? { name } : undefined),

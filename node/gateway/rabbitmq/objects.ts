@@ -158,7 +158,7 @@ export class Objects {
   }
 
   async vhostNames(asked?: string): Promise<string[]> {
-    this.#namespaces ??= this.#parts.peer.namespaces.list()
+    this.#namespaces ??= this.#parts.broker.listNamespaces()
     return (await this.#namespaces).map(({ name }) => name).filter((name) => this.shows(name, asked))
   }
 

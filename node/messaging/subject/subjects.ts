@@ -100,6 +100,21 @@ export class Subjects {
     return this.#byId.values()
   }
 
+  /** Lists the namespaces whose sessions or retained values this peer has open. Their topics do not name them. */
+  namespaces(): string[] {
+    const retaining = [...this.#byNamespace].flatMap(([name, space]) => (space.retainedCount > 0 ? name : []))
+    const rows = [...this.#byId.values()].flatMap((space) => [...(space.openSessions?.table.rows.values() ?? [])])
+    const durable = rows.flatMap(({ session }) => (session && session.expiresMs !== 0 ? session.namespace : []))
+    return [...new Set([...retaining, ...durable])]
+  }
+
+  /** Resolves with undefined if only other peers store the values, because counting would copy them to this peer. */
+  async countRetained(namespace: string, known: ReadonlySet<TopicName>): Promise<number | undefined> {
+    const topic = topicOf('retained', spaceIdOf(namespace))
+    if (!known.has(topic)) return 0
+    return this.#parts.placement.isCarried(topic) ? (await this.space(namespace).retained()).size : undefined
+  }
+
   /** Returns a function that deletes the namespace's sessions and retained values, or undefined if it has none. */
   async contentsOf(namespace: string): Promise<(() => Promise<void>) | undefined> {
     const { placement, publish } = this.#parts
@@ -117,6 +132,8 @@ export class Subjects {
       // The sessions go first, because their wills can be retained.
       await inPortions(keys, async (key) => sessions?.delete(namespace, key))
       await inPortions(await retained(), clear)
+      // `namespaces` must not count the removed values.
+      await retained()
     }
   }
 

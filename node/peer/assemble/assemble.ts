@@ -105,7 +105,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
     const silenceAt = clock.now() - (logs.remotes?.calmMs() ?? Number.POSITIVE_INFINITY)
     return members.cards().reduce((latest, { run = 0 }) => Math.max(latest, run), silenceAt)
   }
-  const namespaces = new MeshNamespaces({ ...modules, users, tell })
+  const namespaces: MeshNamespaces = new MeshNamespaces({ ...modules, users, tell, clock, scheduler: () => scheduler })
   const hasNamespace = (name: string) => namespaces.has(name)
   const parameters = new Parameters(entries, users.accounts, view)
   const pushes = assemblePushes(assembly, modules, users)
@@ -134,7 +134,7 @@ function withAdministration(assembly: Assembly, modules: NetworkModules & Messag
   const administration = { pressure, parameters, inventory, users, connections, tenancy, usage, hasNamespace }
   const forwarding = () => modulesOf(assembly)
   const parts = { ...modules, ...administration, pushes, clock, random, endpoints, events, latestOutageAt, forwarding }
-  const scheduler = new Scheduler({
+  const scheduler: Scheduler = new Scheduler({
     parts,
     registry: entries,
     tell,

@@ -47,6 +47,11 @@ export const accessApi = {
     needs: 'administrator',
     body: named.extend({ readOnly: z.boolean() }),
   },
+  'POST /v1/users/set-role': {
+    summary: 'Replaces the role of a user in one step.',
+    needs: 'administrator',
+    body: named.extend({ role: z.enum(['administrator', 'read-only', 'none']) }),
+  },
   'POST /v1/users/set-rights': {
     summary: 'Replaces the permissions of a user in a namespace.',
     needs: 'administrator',
