@@ -50,7 +50,9 @@ declare module 'fastify' {
 /** An administrator needs these routes to repair a cluster. See `ApiLogins.callerOf`. */
 const repairRoutes: ReadonlySet<string> = new Set<Route>([
   'GET /v1/whoami',
+  'GET /v1/rights',
   'GET /v1/status',
+  'GET /v1/logs/status',
   'POST /v1/session/end',
   'POST /v1/peers/remove',
   'POST /v1/log/recover',

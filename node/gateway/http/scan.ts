@@ -4,7 +4,9 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../../base/limits.ts'
-import type { Message, StartPosition } from '../../base/types.ts'
+import type { Message, Peer, StartPosition } from '../../base/types.ts'
+import { nameOf, namespaceOf } from '../../base/wire/namespace.ts'
+import { framedIdOf, schemaVersionHeader } from '../../base/wire/schema.ts'
 import type { ScanQuery } from './api/topic.ts'
 import { base64Of } from './value.ts'
 
@@ -39,14 +41,31 @@ export interface Found<Shown> {
   lookedTo?: number
 }
 
+/** `decoded` is the JSON that the record's schema makes of its value. */
+export type Visit<R> = (record: R, decoded?: string | null) => boolean
+
+/** Resolves with the JSON of each record that names a schema. Returns undefined if there is nothing to decode. */
+export type Decode = (records: readonly Scanned[]) => Promise<(string | null)[]> | undefined
+
+/** A search for text also looks at decoded values, because those are what the user sees. */
+export function decoderOf(peer: Peer, storedName: string, { text }: ScanQuery): Decode {
+  const namesSchema = ({ value, headers }: Scanned): boolean =>
+    Boolean(framedIdOf(value)) || schemaVersionHeader in headers
+  return (records) => {
+    if (text === undefined || !records.some(namesSchema)) return undefined
+    const values = records.map(({ value, headers }) => ({ value, headers }))
+    return peer.schemas({ namespace: namespaceOf(storedName) }).decode(nameOf(storedName), values)
+  }
+}
+
 export interface Source<R extends Scanned, Shown> extends Range {
   /** The time at which the scan stops, in ms since 1970. */
   deadline: number
   /** The average size of a record, if it is known. */
   recordBytes?: number
   /** Reads until `visit` returns false or no more records arrive. */
-  read(from: StartPosition, visit: (record: R) => boolean): Promise<void>
-  show(record: R): Shown
+  read(from: StartPosition, visit: Visit<R>): Promise<void>
+  show(record: R, value: ShownValue): Shown
 }
 
 /**
@@ -60,7 +79,8 @@ export function scan<R extends Scanned, Shown extends Pick<Scanned, 'offset' | '
   source: Source<R, Shown>,
   query: ScanQuery,
 ): Promise<Found<Shown>> {
-  return query.order === 'newest' ? scanBackwards(source, query) : scanForwards(source, query)
+  const limited = query.whole ? { ...query, max: 1 } : query
+  return query.order === 'newest' ? scanBackwards(source, limited) : scanForwards(source, limited)
 }
 
 /** Adds the range of stored offsets to a result, and removes `next` if it lies outside that range. */
@@ -76,11 +96,11 @@ async function scanForwards<R extends Scanned, Shown>(source: Source<R, Shown>, 
   const isWanted = filterOf(query)
   const found: Found<Shown> = { records: [], looked: 0 }
   if ((offset ?? 0) >= endOffset) return found
-  await source.read(offset ?? (time === undefined ? 'earliest' : new Date(time)), (record) => {
+  await source.read(offset ?? (time === undefined ? 'earliest' : new Date(time)), (record, decoded) => {
     found.next = record.offset + 1
     found.looked++
     found.lookedTo = record.time
-    if (isWanted(record)) found.records.push(source.show(record))
+    if (isWanted(record, decoded)) found.records.push(source.show(record, shownValueOf(record.value, query)))
     const isOver = found.records.length >= max || found.looked >= limits.apiLookedMax || found.next >= endOffset
     return !isOver && Date.now() < deadline
   })
@@ -103,19 +123,28 @@ async function scanBackwards<R extends Scanned, Shown extends Pick<Scanned, 'off
     const start = Math.max(startOffset, end - window)
     const room = max - found.records.length
     const matches: Shown[] = []
+    /** For each match, the records of this window that come before it. */
+    const passed: number[] = []
+    let looked = 0
     let isCut = false
     let oldest: number | undefined
-    await source.read(start, (record) => {
+    await source.read(start, (record, decoded) => {
       if (record.offset >= end) return false
       oldest ??= record.time
-      found.looked++
-      if (isWanted(record)) matches.push(source.show(record))
+      if (isWanted(record, decoded)) {
+        matches.push(source.show(record, shownValueOf(record.value, query)))
+        passed.push(looked)
+      }
+      looked++
       if (matches.length > room) {
         matches.shift()
+        passed.shift()
         isCut = true
       }
       return record.offset + 1 < end
     })
+    // The next page looks at the records before the oldest match again.
+    found.looked += looked - (isCut ? (passed[0] ?? 0) : 0)
     found.records.push(...matches.reverse())
     end = isCut ? (found.records.at(-1)?.offset ?? start) : start
     const lookedTo = isCut ? found.records.at(-1)?.time : oldest
@@ -127,20 +156,21 @@ async function scanBackwards<R extends Scanned, Shown extends Pick<Scanned, 'off
   return { ...found, next: end }
 }
 
-function filterOf({ key, header, text }: ScanQuery): (record: Scanned) => boolean {
+function filterOf({ key, header, text }: ScanQuery): Visit<Scanned> {
   const [, name = '', value] = /^([^=]*)(?:=(.*))?$/s.exec(header ?? '') ?? []
   const part = text === undefined ? undefined : Buffer.from(text)
-  return (record) => {
+  return (record, decoded) => {
     if (key !== undefined && record.key !== key) return false
     if (header !== undefined && !Object.hasOwn(record.headers, name)) return false
     if (value !== undefined && record.headers[name] !== value) return false
+    if (text !== undefined && decoded?.includes(text)) return true
     const { buffer, byteOffset, byteLength } = record.value
     return part === undefined || Buffer.from(buffer, byteOffset, byteLength).includes(part)
   }
 }
 
-export function shownValueOf(value: Uint8Array): ShownValue {
-  const part = value.subarray(0, limits.apiShownBytes)
+function shownValueOf(value: Uint8Array, { whole }: ScanQuery): ShownValue {
+  const part = whole ? value : value.subarray(0, limits.apiShownBytes)
   const encoding = isUtf8(value) ? 'text' : 'base64'
   const text =
     encoding === 'text' ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(part, { stream: true }) : base64Of(part)

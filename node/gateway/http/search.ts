@@ -9,7 +9,7 @@ import { parseTopic } from '../../base/wire/topic.ts'
 import type { ScanQuery } from './api/topic.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import { fieldsOf } from './delivery-frame.ts'
-import { type Found, type Range, type ShownValue, scan, shownValueOf, withRange } from './scan.ts'
+import { type Decode, decoderOf, type Found, type Range, type ShownValue, scan, type Visit, withRange } from './scan.ts'
 
 export interface ShownRecord extends Omit<PlainMessage<string>, 'topic'>, ShownValue {}
 
@@ -20,6 +20,7 @@ type BytesMessage = Message<Uint8Array>
 interface Search {
   topic: BrokerTopic
   query: ScanQuery
+  decode: Decode
   status(): Promise<TopicStatus | undefined>
   /** True if this peer is still fetching the topic from other peers, so that the end offset is not known yet. */
   isArriving: boolean
@@ -33,6 +34,7 @@ export async function searchRecords(broker: ApiBroker, query: ScanQuery & { topi
   const before = await status()
   // Return early for an unknown topic, because subscribing would create the topic.
   if (before === undefined) return { records: [], looked: 0, startOffset: 0, endOffset: 0 }
+  const decode = decoderOf(broker.peer, topic.name, query)
   const isArriving = before.held !== 'carry'
   // If this peer is not a permanent carrier, it stores the topic only while the topic is in use. In that case, keep a
   // subscription open until the search ends.
@@ -40,12 +42,12 @@ export async function searchRecords(broker: ApiBroker, query: ScanQuery & { topi
   try {
     const deadline = Date.now() + limits.apiSearchMs
     await holding?.ready
-    let found = await find({ topic, query, status, isArriving }, deadline)
+    let found = await find({ topic, query, decode, status, isArriving }, deadline)
     if (isArriving && found.looked === 0) {
       // The topic may seem empty only because its records have not arrived from other peers yet. `fill` waits until the
       // records arrive, or throws `ReadTimeout`.
       await fill(topic)
-      found = await find({ topic, query, status, isArriving: false }, Date.now() + limits.apiSearchMs)
+      found = await find({ topic, query, decode, status, isArriving: false }, Date.now() + limits.apiSearchMs)
     }
     return withRange(found, (await status()) ?? nothing)
   } finally {
@@ -54,7 +56,7 @@ export async function searchRecords(broker: ApiBroker, query: ScanQuery & { topi
 }
 
 async function find(search: Search, deadline: number): Promise<Found<ShownRecord>> {
-  const { topic, query, status, isArriving } = search
+  const { query, status, isArriving } = search
   const isBackwards = query.order === 'newest'
   const { startOffset, endOffset, records, bytes } =
     (await (isBackwards ? fetched(search, deadline) : status())) ?? nothing
@@ -64,8 +66,8 @@ async function find(search: Search, deadline: number): Promise<Found<ShownRecord
       endOffset: isArriving && !isBackwards ? Number.POSITIVE_INFINITY : endOffset,
       deadline,
       recordBytes: Math.max(1, bytes) / Math.max(1, records),
-      read: (from, visit) => read(topic, from, visit),
-      show: (message: BytesMessage) => ({ ...shownValueOf(message.value), id: message.id, ...fieldsOf(message) }),
+      read: (from, visit) => read(search, from, visit),
+      show: (message: BytesMessage, value) => ({ ...value, id: message.id, ...fieldsOf(message) }),
     },
     query,
   )
@@ -90,7 +92,7 @@ async function fetched({ status, isArriving }: Search, deadline: number) {
 }
 
 /** Reads until `visit` returns false, or until no record arrives for `limits.apiIdleMs`. */
-async function read(topic: BrokerTopic, from: StartPosition, visit: (message: BytesMessage) => boolean): Promise<void> {
+async function read({ topic, decode }: Search, from: StartPosition, visit: Visit<BytesMessage>): Promise<void> {
   const stop = new AbortController()
   const subscription = topic.subscribe({ from, signal: stop.signal, keepsOffsets: false })
   let idle: NodeJS.Timeout | undefined
@@ -100,8 +102,9 @@ async function read(topic: BrokerTopic, from: StartPosition, visit: (message: By
     // damaged data.
     idle = setTimeout(() => stop.abort(), limits.apiIdleMs)
     for await (const batch of subscription.batches()) {
+      const decoded = await decode(batch)
       idle.refresh()
-      if (!batch.every(visit)) return
+      if (!batch.every((message, at) => visit(message, decoded?.[at]))) return
     }
   } finally {
     clearTimeout(idle)

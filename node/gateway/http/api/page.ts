@@ -1,7 +1,8 @@
 /** Defines the routes for the web console. */
 import { z } from 'zod'
 import type { Finding } from '../../../base/diagnosis/diagnosis.ts'
-import type { LogGroupStatus, LogStatus, PeerEvent, Shortfall } from '../../../base/types.ts'
+import { limits } from '../../../base/limits.ts'
+import type { LogGroupStatus, LogStatus, PeerEvent, Shortfall, UserSummary } from '../../../base/types.ts'
 import type { Rules } from '../../../broker/queue-catalog.ts'
 import { answer, type Definitions } from './definition.ts'
 import { type Level, on, type Rule, seenBy } from './need.ts'
@@ -64,6 +65,26 @@ export const pageApi = {
     summary: 'Returns the user and the role of the caller.',
     needs: 'login',
     answers: answer<CallerJson>('{ user, level }. `level` is `login`, `read-only`, `administrator` or `token`'),
+  },
+  'GET /v1/rights': {
+    summary: "Returns the caller's own permissions. A caller with a token has no such list.",
+    needs: 'login',
+    answers: answer<Partial<Pick<UserSummary, 'rights'>>>('{ rights }'),
+  },
+  'POST /v1/may': {
+    summary: 'Says for each request, such as `POST /v1/queue/purge`, whether the permissions allow it. Runs none.',
+    needs: 'login',
+    isRoutine: true,
+    body: z.strictObject({
+      requests: z.array(z.strictObject({ route: z.string(), input: z.unknown() })).max(limits.apiRecordsMax),
+    }),
+    answers: answer<boolean[]>('boolean[]'),
+  },
+  'GET /v1/stored-name': {
+    summary: 'Returns the name that the other routes take for a queue, topic, exchange or log in a namespace.',
+    needs: 'login',
+    query: z.strictObject({ namespace: z.string(), name: z.string() }),
+    answers: answer<{ storedName: string }>('{ storedName }'),
   },
   'GET /v1/history': {
     summary:

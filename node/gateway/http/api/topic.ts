@@ -35,6 +35,8 @@ export const scanQuery = z.strictObject({
   /** Text that the value must contain, as UTF-8. */
   text: z.string().optional(),
   max: whole.min(1).max(limits.apiRecordsMax).default(50),
+  /** Returns only one record, but all of its value. */
+  whole: z.literal('true').optional(),
 })
 
 export type ScanQuery = z.infer<typeof scanQuery>
@@ -96,7 +98,7 @@ export const topicApi = {
   },
   'GET /v1/records': {
     summary:
-      'Returns records of a topic, in the order in which this peer stored them or newest first. `key`, `header` (NAME or NAME=VALUE) and `text` (a part of the value) filter the records.',
+      'Returns records of a topic, in the order in which this peer stored them or newest first. `key`, `header` (NAME or NAME=VALUE) and `text` (a part of the value) filter the records. Long values are cut, but `whole=true` returns one whole record.',
     needs: onTopic('read'),
     query: recordsQuery,
     answers: answer<ShownRecords>(

@@ -5,6 +5,7 @@ import type { ApiBroker, BrokerLogGroup } from '../broker.ts'
 import { searchLog } from '../log-search.ts'
 import { deadLettersJsonOf } from '../record-json.ts'
 import type { Body, Handlers } from '../route.ts'
+import { decoderOf } from '../scan.ts'
 import { base64Of, valueBytes } from '../value.ts'
 
 export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
@@ -48,6 +49,7 @@ export function logHandlers(broker: ApiBroker): Handlers<typeof logApi> {
       broker.log(log).bind({ ...(target as LogTarget), from: typeof from === 'number' ? new Date(from) : from }),
     'POST /v1/log/unbind': ({ body: { log, ...target } }) => broker.log(log).unbind(target as LogTarget),
     'POST /v1/log/delete': ({ body }) => broker.log(body.log).delete(),
-    'GET /v1/log/records': ({ query }) => searchLog(broker.log(query.log), query),
+    'GET /v1/log/records': ({ query }) =>
+      searchLog(broker.log(query.log), query, decoderOf(broker.peer, query.log, query)),
   }
 }

@@ -5,9 +5,11 @@ import { findingsOf, gatherFacts, logStatusesOf } from '../../../base/diagnosis/
 import { GrapevineError, isError } from '../../../base/errors.ts'
 import { expecting } from '../../../base/tasks.ts'
 import type { Peer } from '../../../base/types.ts'
+import { storedNameOf } from '../../../base/wire/namespace.ts'
 import { parseTopic } from '../../../base/wire/topic.ts'
 import type { Rules } from '../../../broker/queue-catalog.ts'
 import { brokerOf } from '../../contract.ts'
+import { api, type Route } from '../api/api.ts'
 import type { LogGroupJson, pageApi } from '../api/page.ts'
 import { badRequest } from '../failures.ts'
 import { tokenOf } from '../guard.ts'
@@ -26,6 +28,19 @@ export function pageHandlers(peer: Peer, logins: ApiLogins, history: History): H
     'POST /v1/link': ({ request: { raw, apiCaller } }) => ({ path: logins.link(raw, apiCaller) }),
     'POST /v1/session/end': ({ request: { raw } }) => logins.sessionsOf(raw).end(tokenOf(raw.headers)),
     'GET /v1/whoami': ({ request: { apiCaller } }) => ({ user: apiCaller.account?.name, level: apiCaller.level }),
+    'GET /v1/rights': ({ request: { apiCaller } }) => {
+      const { account } = apiCaller
+      return account !== undefined && 'summary' in account ? { rights: account.summary().rights } : {}
+    },
+    'POST /v1/may': ({ body, request: { apiCaller } }) =>
+      body.requests.map(
+        ({ route, input }) => Object.hasOwn(api, route) && apiCaller.meets(api[route as Route].needs, input),
+      ),
+    'GET /v1/stored-name': ({ query }) => {
+      const storedName = storedNameOf(query.namespace, query.name)
+      if (storedName === undefined) throw badRequest('the name is empty or too long')
+      return { storedName }
+    },
     'POST /v1/session': async ({ body, request: { raw } }) => {
       const sessions = logins.sessionsOf(raw)
       const token =
