@@ -53,3 +53,29 @@ export async function open(
 
 export const button = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true })
 export const said = (page: Page, text: string) => page.getByRole('status').filter({ hasText: text }).waitFor()
+export const rowOf = (page: Page, table: string, text: string | RegExp) =>
+  page.getByRole('table', { name: table, exact: true }).getByRole('row').filter({ hasText: text })
+
+/** Opens a dialog, fills its fields by their labels, and confirms it. */
+export async function ask(
+  page: Page,
+  opener: string,
+  verb: string,
+  fields: Record<string, string> = {},
+): Promise<void> {
+  await button(page, opener).click()
+  const dialog = page.getByRole('dialog')
+  for (const [label, value] of Object.entries(fields)) {
+    const field = dialog.getByLabel(new RegExp(`^${label}`))
+    const isSelect = await field.evaluate(({ tagName }) => tagName === 'SELECT')
+    await (isSelect ? field.selectOption(value) : field.fill(value))
+  }
+  await dialog.getByRole('button', { name: verb, exact: true }).click()
+  await dialog.waitFor({ state: 'detached' })
+}
+
+export async function signIn(page: Page, user: string, password = user): Promise<void> {
+  await page.getByLabel('User').fill(user)
+  await page.getByLabel('Password').fill(password)
+  await button(page, 'Sign in').click()
+}

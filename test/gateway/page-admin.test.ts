@@ -6,22 +6,9 @@ import { barriers } from '../helper/browser.ts'
 import { acquainted, addressesOf, carried, peerOf } from '../helper/mesh.ts'
 import { createQueue } from '../helper/queue.ts'
 import { until } from '../helper/until.ts'
-import { browserSuite, button, looks, markup, open, said } from './console.ts'
+import { ask, browserSuite, button, looks, markup, open, rowOf, said } from './console.ts'
 
 const test = browserSuite('gateway/page')
-
-/** Opens a dialog, fills its fields by their labels, and confirms it. */
-async function ask(page: Page, opener: string, verb: string, fields: Record<string, string> = {}): Promise<void> {
-  await button(page, opener).click()
-  const dialog = page.getByRole('dialog')
-  for (const [label, value] of Object.entries(fields)) {
-    const field = dialog.getByLabel(new RegExp(`^${label}`))
-    const isSelect = await field.evaluate(({ tagName }) => tagName === 'SELECT')
-    await (isSelect ? field.selectOption(value) : field.fill(value))
-  }
-  await dialog.getByRole('button', { name: verb, exact: true }).click()
-  await dialog.waitFor({ state: 'detached' })
-}
 
 async function becomes<T>(read: () => Promise<T>, expected: T): Promise<void> {
   const isEqual = async () => JSON.stringify(await read()) === JSON.stringify(expected)
@@ -29,8 +16,6 @@ async function becomes<T>(read: () => Promise<T>, expected: T): Promise<void> {
 }
 
 const link = (page: Page, name: string) => page.getByRole('link', { name, exact: true })
-const rowOf = (page: Page, table: string, text: string) =>
-  page.getByRole('table', { name: table, exact: true }).getByRole('row').filter({ hasText: text })
 
 test('the overview names an absent peer and its missing replicas, and only the shared disk after the removal', async (tools) => {
   const server = { production: true, mesh: 'overview' }
@@ -222,7 +207,7 @@ test('users, permissions, namespaces and quotas are managed on a phone', async (
   await becomes(quota, { maxQueues: 10 })
   await page.getByRole('heading', { name: 'Quota' }).waitFor()
   await page.getByLabel('Maximum queues').fill('')
-  await page.getByLabel('Maximum AMQP connections').fill('50')
+  await page.getByLabel('Maximum connections').fill('50')
   await button(page, 'Save').click()
   await becomes(quota, { maxConnections: 50 })
 
@@ -230,7 +215,7 @@ test('users, permissions, namespaces and quotas are managed on a phone', async (
   await ask(page, 'New user…', 'Create', { Name: markup })
   await page.getByRole('heading', { name: markup }).waitFor()
   await ask(page, 'Change the password…', 'Save', { 'New password': 'made up' })
-  await ask(page, 'Make administrator…', 'Make administrator')
+  await ask(page, 'Change the role…', 'Save', { Role: 'administrator' })
   await becomes(async () => [(await user())?.hasPassword, (await user())?.administrator], [true, true])
   await ask(page, 'Add permissions…', 'Save', { Namespace: 'shop', Write: '' })
   await becomes(rights, [['shop', '', '.*']])

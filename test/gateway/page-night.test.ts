@@ -5,7 +5,6 @@
 import { join } from 'node:path'
 import { connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
-import type { Page } from 'playwright-core'
 import * as assert from 'uvu/assert'
 import { serveAmqp } from '../../node/amqp.ts'
 import { startGateway } from '../../node/index.ts'
@@ -13,14 +12,11 @@ import { serveMqtt } from '../../node/mqtt.ts'
 import { barriers, startBrowser, visit } from '../helper/browser.ts'
 import { peerOf } from '../helper/mesh.ts'
 import { certificates } from './certificates.ts'
-import { browserSuite, button, markup, said, wide } from './console.ts'
+import { browserSuite, button, markup, rowOf, said, signIn, wide } from './console.ts'
 
 const test = browserSuite('gateway/page')
 const queueCount = process.env.GRAPEVINE_SOAK ? 5_000 : 250
 const everything = { configure: '.*', write: '.*', read: '.*' }
-
-const rowOf = (page: Page, table: string, text: string | RegExp) =>
-  page.getByRole('table', { name: table, exact: true }).getByRole('row').filter({ hasText: text })
 
 test(`among ${queueCount} queues, the console shows each user what is stuck and who holds it`, async ({ use }) => {
   const peer = await peerOf(use, { name: 'berlin' })
@@ -70,18 +66,13 @@ test(`among ${queueCount} queues, the console shows each user what is stuck and 
     const folder = process.env.GRAPEVINE_SCREENSHOTS
     if (folder) await page.screenshot({ path: join(folder, `${name}.png`), fullPage: name !== 'queues' })
   }
-  const signIn = async (user: string, password = user) => {
-    await page.getByLabel('User').fill(user)
-    await page.getByLabel('Password').fill(password)
-    await button(page, 'Sign in').click()
-  }
-  await signIn('viewer', 'wrong')
+  await signIn(page, 'viewer', 'wrong')
   await page.getByRole('alert').getByText('the password is wrong').waitFor()
   assert.equal(await barriers(page), [])
   await look('sign-in')
   assert.match(wrong.splice(0).join(), '401')
 
-  await signIn('viewer')
+  await signIn(page, 'viewer')
   const stuck = rowOf(page, 'Waiting messages', 'Prefetch full')
   assert.match(
     await stuck.innerText(),
@@ -93,9 +84,11 @@ test(`among ${queueCount} queues, the console shows each user what is stuck and 
   await page.getByText(`Showing 200 of ${(queueCount + 3).toLocaleString('en')}.`).waitFor()
   assert.is(await button(page, 'New queue…').count(), 0)
   await look('queues')
+  await button(page, 'Show more').click()
+  await page.getByText('Showing 200 of').waitFor({ state: 'detached' })
   await page.getByRole('searchbox').fill('onerror')
   await page.getByRole('link', { name: markup }).click()
-  await page.getByText('A read-only user cannot see messages.').waitFor()
+  await page.getByText('Your user may not see these messages.').waitFor()
   for (const [view, table, text] of [
     ['consumers', 'Consumers', /<b>worker<\/b>.*127\.0\.0\.1:\d+annberlin22/],
     ['clients', 'Connections', markup],
@@ -113,14 +106,14 @@ test(`among ${queueCount} queues, the console shows each user what is stuck and 
   await page.getByText('This browser is not signed in.').waitFor()
 
   await go('overview')
-  await signIn('ann')
+  await signIn(page, 'ann')
   await stuck.waitFor()
   assert.not.match(await page.locator('body').innerText(), /idle-|Users|Peers/)
   await go('subjects/retained')
   await rowOf(page, 'Retained messages', markup).getByText('rooms/<i>1').waitFor()
   await look('retained')
   await go('queues/vhost-shop.mail/dead')
-  await rowOf(page, 'Messages of vhost-shop.mail.dead', '{"to":"<b>"}').getByRole('checkbox').check()
+  await rowOf(page, 'Messages of mail.dead (shop)', '{"to":"<b>"}').getByRole('checkbox').check()
   assert.equal(await barriers(page), [])
   await look('dead-letters')
   await button(page, 'Redrive the chosen…').click()
@@ -134,8 +127,8 @@ test(`among ${queueCount} queues, the console shows each user what is stuck and 
   assert.equal(wrong, [])
 
   await peer.users.setPassword('ann', 'new')
-  await page.getByText('This session has ended.').waitFor()
-  await signIn('boss')
+  await page.getByText(/This session has ended: .*password/).waitFor()
+  await signIn(page, 'boss')
   await button(page, 'Sign out boss').waitFor()
   const closed = new Promise((resolve) => client.on('error', () => undefined).once('close', resolve))
   await go('clients')

@@ -2,6 +2,7 @@
 import * as assert from 'uvu/assert'
 import type { Peer } from '../../node/base/types.ts'
 import { barriers } from '../helper/browser.ts'
+import { createQueue } from '../helper/queue.ts'
 import { sizes, type TestTools } from '../helper/suite.ts'
 import { until } from '../helper/until.ts'
 import { temporaryOf } from '../messaging/queue/temporary-queues.ts'
@@ -24,7 +25,9 @@ for (const [part, look] of sizes(test, ...looks))
     `a queue is created, filled, looked through, moved and purged: ${look.colorScheme}, ${look.viewport.width} wide`,
     async (tools) => {
       const { peers, page, wrong, go } = await open(tools, look)
+      await createQueue(peers[0].queue('others'))
       await page.getByRole('link', { name: 'queues', exact: true }).click()
+      await page.getByRole('link', { name: 'others' }).waitFor()
       await button(page, 'New queue…').click()
       await page.getByLabel('Name').fill('jobs')
       assert.equal(await barriers(page), [])
@@ -48,7 +51,7 @@ for (const [part, look] of sizes(test, ...looks))
       await page.getByRole('definition').filter({ hasText: markup }).waitFor()
 
       await button(page, 'Move…').click()
-      await page.getByLabel('Destination queue').fill('others')
+      await page.getByLabel('Destination queue').selectOption('others')
       await button(page, 'Move 2 messages').click()
       await said(page, '2 messages moved to others.')
       const others = (peers[1] as Peer).queue('others', { codec: 'text' })
@@ -218,6 +221,8 @@ test('topics, groups, subscriptions and queues are created, set and deleted', as
   await page.getByRole('link', { name: 'Settings', exact: true }).click()
   await page.getByLabel('Retention in records').fill('1000')
   await button(page, 'Save').click()
+  await page.getByText('are not among the newest 1,000 records, even unread ones').waitFor()
+  await button(page, 'Save and remove').click()
   await said(page, 'The settings of orders were changed on all peers.')
   const retention = { maxAgeMs: 7 * 86_400_000, maxRecords: 1_000 }
   await until(async () => (await there.topic('orders').settings()).retention.maxRecords === 1_000, 10_000, 'both know')
@@ -251,7 +256,7 @@ test('topics, groups, subscriptions and queues are created, set and deleted', as
   await go('topics/orders/settings')
   await button(page, 'Delete this topic…').click()
   await button(page, 'Delete 1 record').click()
-  await said(page, 'The topic orders was deleted, with 1 record.')
+  await said(page, 'The topic orders was deleted.')
   await page.getByText('There are no topics yet.').waitFor()
   await until(async () => (await there.topics()).length === 0, 10_000, 'it is gone everywhere')
 
@@ -305,6 +310,13 @@ async function checkViews(tools: TestTools, { colorScheme, viewport }: (typeof l
     'queues/mail/dead': 'mail',
     'queues/mail/receivers': 'mail',
     'queues/mail/settings': 'mail',
+    'queues/mail/jobs': 'mail',
+    'queues/mail/webhook': 'mail',
+    'dead-letters': 'Dead letters',
+    'dead-letters/mail.dead': 'mail.dead',
+    schedules: 'Schedules',
+    webhooks: 'Webhooks',
+    'find?text=a': 'Search',
     exchanges: 'Exchanges',
     'exchanges/shop': 'Routing',
     logs: 'Logs',

@@ -27,6 +27,11 @@ export function linkTo(view: string, ...names: string[]): string {
   return `#/${[view, ...names.map(encodeURIComponent)].join('/')}`
 }
 
+/** Returns the address of a list, with this text in its search box. */
+export function findIn(view: string, find: string): string {
+  return `${linkTo(view)}?${new URLSearchParams({ find })}`
+}
+
 export function goTo(view: string, ...names: string[]): void {
   location.hash = linkTo(view, ...names)
 }

@@ -44,13 +44,24 @@ export async function enter(): Promise<boolean> {
   }
   if (localStorage.getItem(tokenKey) === null) return false
   try {
-    me.value = await get<CallerJson>('/v1/whoami')
+    await identify()
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 401)) throw error
     localStorage.removeItem(tokenKey)
     return false
   }
   return true
+}
+
+/** Finds out the user's present role and permissions. */
+export async function identify(): Promise<void> {
+  const [caller, rights] = await Promise.all([get<CallerJson>('/v1/whoami'), get<object>('/v1/rights')])
+  const now = { ...caller, ...rights }
+  if (JSON.stringify(now) !== JSON.stringify(me.value)) me.value = now
+}
+
+export function hasToken(): boolean {
+  return localStorage.getItem(tokenKey) !== null
 }
 
 export async function signIn(proof: { word: string } | { user: string; password: string }): Promise<void> {
@@ -68,8 +79,8 @@ export async function signOut(): Promise<void> {
   }
 }
 
-export function get<T>(path: string): Promise<T> {
-  return ask(path, {})
+export function get<T>(path: string, query?: Record<string, string>): Promise<T> {
+  return ask(query === undefined ? path : `${path}?${new URLSearchParams(query)}`, {})
 }
 
 export function post<T>(path: string, body: object = {}): Promise<T> {

@@ -1,4 +1,5 @@
 /** Shows on the overview page which messages have waited longest in the whole cluster, why, and who holds them. */
+import { useState } from 'preact/hooks'
 import { sourcesOf } from '../../base/diagnosis/link-backlog.ts'
 import type {
   ClusterInventory,
@@ -7,11 +8,11 @@ import type {
   InventoryQueue,
   LinkSummary,
 } from '../../base/types.ts'
-import { linkTo } from './address.ts'
+import { findIn, linkTo } from './address.ts'
 import { Holders, sourceLinkOf } from './consumers.tsx'
 import { NamespaceTag } from './parts.tsx'
 import { Table } from './table.tsx'
-import { duration, many, rate, sum } from './text.ts'
+import { count, duration, rate, sum } from './text.ts'
 
 export interface Backlog extends Pick<InventoryItem, 'name' | 'namespace' | 'oldestAgeMs'> {
   kind: 'queue' | 'topic group' | 'log group' | 'subscription' | 'session'
@@ -56,7 +57,7 @@ export function backlogsOf({ queues, subscriptions, sessions }: ClusterInventory
       (session): Backlog => ({
         ...session,
         kind: 'session',
-        link: `${linkTo('subjects')}?${new URLSearchParams({ find: session.name })}`,
+        link: findIn('subjects', session.name),
         records: session.backlog,
         why: session.offlineMs === undefined ? 'Connected' : `Offline for ${duration(session.offlineMs)}`,
         consumers: [],
@@ -89,6 +90,7 @@ export function BacklogTable({ backlogs }: { backlogs: Backlog[] }) {
   // Held messages come first, because thousands of queues without a consumer would hide the one that hangs.
   const isHeld = ({ consumers, why }: Backlog) => Number(consumers.length > 0 && !why.startsWith('Moving'))
   const minutesOf = ({ oldestAgeMs = 0 }: Backlog) => Math.floor(oldestAgeMs / 60_000)
+  const [limit, setLimit] = useState(listedMax)
   const waiting = backlogs
     .filter(({ records }) => records !== 0)
     .sort((a, b) => isHeld(b) - isHeld(a) || minutesOf(b) - minutesOf(a) || (b.records ?? 0) - (a.records ?? 0))
@@ -98,7 +100,7 @@ export function BacklogTable({ backlogs }: { backlogs: Backlog[] }) {
       <h2>Waiting messages</h2>
       <Table
         label="Waiting messages"
-        rows={waiting.slice(0, listedMax)}
+        rows={waiting.slice(0, limit)}
         keyOf={({ kind, namespace, name }) => `${kind} ${namespace} ${name}`}
         columns={[
           {
@@ -116,8 +118,10 @@ export function BacklogTable({ backlogs }: { backlogs: Backlog[] }) {
           { head: 'Held by', cell: ({ consumers }) => (consumers.length === 0 ? '–' : <Holders of={consumers} />) },
         ]}
       />
-      {waiting.length > listedMax && (
-        <p class="soft">{many(waiting.length - listedMax, 'more backlog is', 'more backlogs are')} not shown.</p>
+      {waiting.length > limit && (
+        <button type="button" onClick={() => setLimit(Number.POSITIVE_INFINITY)}>
+          Show all {count(waiting.length)} backlogs
+        </button>
       )}
     </section>
   )

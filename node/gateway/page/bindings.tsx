@@ -1,11 +1,14 @@
 /** Lists, creates and removes the bindings of exchanges. */
+
 import { useState } from 'preact/hooks'
 import type { BindOptions, ExchangeBinding, ExchangeSummary, ExchangeType } from '../../base/types.ts'
 import { post } from './api.ts'
-import { Ask, textIn } from './forms.tsx'
+import { Ask, Choice, textIn } from './forms.tsx'
+import { may } from './may.ts'
+import { hasAny } from './me.ts'
 import { Empty, Named, Peer } from './parts.tsx'
-import { useExchanges, useQueues } from './state.ts'
-import { isSameNamespace } from './stored-name.ts'
+import { useExchanges, useOtherQueues } from './state.ts'
+import { isSameNamespace, nameText, splitName } from './stored-name.ts'
 import { type Column, Table } from './table.tsx'
 
 /** The destination of a binding. */
@@ -55,16 +58,13 @@ export function matchOf({ route, headers, match = 'all', from: { type } }: Bound
 
 /** Shows the bindings that have this exchange as their source. */
 export function OutgoingBindings({ exchange }: { exchange: ExchangeSummary }) {
-  const [queues, exchanges] = [useQueues() ?? [], useExchanges() ?? []]
-  const ends = [
-    ...queues.map(({ name }): End => ({ to: 'queue', name })),
-    ...exchanges.flatMap(({ name }): End[] => (name === exchange.name ? [] : [{ to: 'exchange', name }])),
-  ].filter(({ name }) => isSameNamespace(name, exchange.name))
   const bind = (form: FormData) => {
     const [to, name] = textIn(form, 'destination').split(' ')
     return addBinding(exchange.name, { to, name } as End, form)
   }
   const bindings = bindingsOf(exchange)
+  const mayBind =
+    hasAny('write', splitName(exchange.name).namespace) && may(['/v1/queue/browse', { queue: exchange.name }]) === true
   return (
     <section>
       <h2>Bindings</h2>
@@ -75,19 +75,26 @@ export function OutgoingBindings({ exchange }: { exchange: ExchangeSummary }) {
         isMain
         first={{ head: 'To', by: ({ name }) => name, cell: (end) => <Destination {...end} /> }}
       />
-      <Ask label="Add a binding…" title={`Bind to ${exchange.name}`} verb="Bind" act={bind}>
-        {ends.length === 0 && <p>There is nothing to bind yet. Create a queue first.</p>}
-        <label>
-          Destination
-          <select name="destination" required>
-            {ends.map(({ to, name }) => (
-              <option key={`${to} ${name}`}>{`${to} ${name}`}</option>
-            ))}
-          </select>
-        </label>
+      <Ask label="Add a binding…" title={`Bind to ${nameText(exchange.name)}`} verb="Bind" needs={mayBind} act={bind}>
+        <Ends exchange={exchange.name} />
         <MatchFields type={exchange.type} />
       </Ask>
     </section>
+  )
+}
+
+function Ends({ exchange }: { exchange: string }) {
+  const others = (useExchanges() ?? []).filter(({ name }) => name !== exchange && isSameNamespace(name, exchange))
+  const ends = [
+    ...useOtherQueues(exchange).map((name): End => ({ to: 'queue', name })),
+    ...others.map(({ name }): End => ({ to: 'exchange', name })),
+  ].filter((end) => may(['/v1/exchange/bind', { exchange, ...end }]))
+  const options = ends.map(({ to, name }) => [`${to} ${name}`, `${to} ${nameText(name)}`] as const)
+  return (
+    <>
+      {ends.length === 0 && <p>There is nothing to bind yet. Create a queue first.</p>}
+      <Choice label="Destination" name="destination" options={options} />
+    </>
   )
 }
 
@@ -95,9 +102,9 @@ export function OutgoingBindings({ exchange }: { exchange: ExchangeSummary }) {
 export function IncomingBindings(end: End) {
   const exchanges = useExchanges()
   const [chosen, choose] = useState('')
-  const others = (exchanges ?? []).filter(
-    ({ name }) => isSameNamespace(name, end.name) && (end.to === 'queue' || name !== end.name),
-  )
+  const others = (exchanges ?? [])
+    .filter(({ name }) => isSameNamespace(name, end.name) && (end.to === 'queue' || name !== end.name))
+    .filter(({ name: exchange }) => may(['/v1/exchange/bind', { exchange, ...end }]))
   const source = others.find(({ name }) => name === chosen) ?? others[0]
   const bindings = exchanges?.flatMap(bindingsOf).filter(({ to, name }) => to === end.to && name === end.name)
   const title = end.to === 'queue' ? 'Bindings' : 'Incoming bindings'
@@ -113,7 +120,8 @@ export function IncomingBindings(end: End) {
       {source !== undefined && (
         <Ask
           label="Bind to an exchange…"
-          title={`Bind ${end.name}`}
+          title={`Bind ${nameText(end.name)}`}
+          needs
           verb="Bind"
           act={(form) => addBinding(source.name, end, form)}
         >
@@ -122,7 +130,7 @@ export function IncomingBindings(end: End) {
             <select value={source.name} onChange={(event) => choose(event.currentTarget.value)}>
               {others.map(({ name, type }) => (
                 <option key={name} value={name}>
-                  {name} ({type})
+                  {splitName(name).name} ({type})
                 </option>
               ))}
             </select>
@@ -160,16 +168,17 @@ function BindingTable({ label, bindings, first, isMain = false }: BindingTablePr
 }
 
 function Unbind({ binding }: { binding: Bound }) {
-  const { from, to, name, route, headers, match } = binding
+  const { from, key: _, to, name, ...options } = binding
+  const needs = ['/v1/exchange/unbind', { exchange: from.name, to, name, options }] as const
   const unbind = async () => {
-    await post('/v1/exchange/unbind', { exchange: from.name, to, name, options: { route, headers, match } })
-    return `The binding from ${from.name} to ${name} was removed.`
+    const { isRemoved } = await post<{ isRemoved: boolean }>(...needs)
+    return `The binding from ${nameText(from.name)} to ${nameText(name)} ${isRemoved ? 'was removed' : 'did not exist'}.`
   }
   return (
-    <Ask label="Unbind…" title={`Unbind ${name}`} verb="Unbind" isDanger act={unbind}>
+    <Ask label="Unbind…" title={`Unbind ${nameText(name)}`} verb="Unbind" needs={needs} isDanger act={unbind}>
       <p>
-        This removes the binding “{matchOf(binding)}” from {from.name} to the {to} {name}. Messages that were already
-        routed are not affected.
+        This removes the binding “{matchOf(binding)}” from {nameText(from.name)} to the {to} {nameText(name)}. Messages
+        that were already routed are not affected.
       </p>
     </Ask>
   )
@@ -214,7 +223,7 @@ function MatchFields({ type }: { type: ExchangeType }) {
 
 async function addBinding(exchange: string, { to, name }: End, form: FormData): Promise<string> {
   await post('/v1/exchange/bind', { exchange, to, name, options: optionsIn(form) })
-  return `The ${to} ${name} was bound to ${exchange}.`
+  return `The ${to} ${nameText(name)} was bound to ${nameText(exchange)}.`
 }
 
 function optionsIn(form: FormData): BindOptions {

@@ -1,12 +1,16 @@
 /** Lets the user tick dead letters, and redrive only those. */
+
 import { useState } from 'preact/hooks'
-import { Ask } from './forms.tsx'
+import type { Moved } from '../http/broker.ts'
+import { post } from './api.ts'
+import { Ask, whyStopped } from './forms.tsx'
+import { may } from './may.ts'
 import type { ListedRecord } from './records.tsx'
 import type { Column } from './table.tsx'
 import { many } from './text.ts'
 
-/** `redrive` moves the dead letters with these ids to `to`, and resolves with their number. */
-export function useChosen(to: string, redrive: (ids: string[]) => Promise<number>) {
+/** With the field `ids`, the request `needs` moves these dead letters to `to`. */
+export function useChosen(to: string, needs: readonly [path: string, body: object]) {
   const [ids, setIds] = useState<string[]>([])
   const column: Column<ListedRecord> = {
     head: 'Choose',
@@ -20,10 +24,11 @@ export function useChosen(to: string, redrive: (ids: string[]) => Promise<number
     ),
   }
   const act = async () => {
-    const moved = await redrive(ids)
+    const [path, body] = needs
+    const moved = await post<Moved>(path, { ...body, ids })
     setIds([])
-    const rest = moved < ids.length ? ' The others are gone, are held by a consumer, or came from elsewhere.' : ''
-    return `${many(moved, 'dead letter')} redriven to ${to}.${rest}`
+    const rest = moved.count < ids.length ? ' The others are gone, are held by a consumer, or came from elsewhere.' : ''
+    return `${many(moved.count, 'dead letter')} redriven to ${to}.${whyStopped(moved) || rest}`
   }
   const some = many(ids.length, 'dead letter')
   const button = (
@@ -31,11 +36,12 @@ export function useChosen(to: string, redrive: (ids: string[]) => Promise<number
       label="Redrive the chosen…"
       title={`Redrive to ${to}`}
       verb={`Redrive ${some}`}
+      needs={needs}
       isDisabled={ids.length === 0}
       act={act}
     >
       <p>The other dead letters stay where they are.</p>
     </Ask>
   )
-  return { column, button }
+  return { columns: may(needs) ? [column] : [], button }
 }

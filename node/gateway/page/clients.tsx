@@ -1,6 +1,8 @@
 /** The console page that lists the protocols that this peer serves, and the clients of each protocol. */
+
 import type { InventoryConnection, ServedClient, ServedProtocol } from '../../base/types.ts'
 import { post } from './api.ts'
+import { clientNameOf } from './find.tsx'
 import { Ask } from './forms.tsx'
 import { isAdministrator, seesCluster } from './me.ts'
 import { Empty, Loading, NamespaceTag, Peer, Title } from './parts.tsx'
@@ -13,8 +15,8 @@ const busyMs = 10_000
 
 export function Clients() {
   const status = useStatus()
-  const connections = useInventory()?.connections ?? []
-  if (status === undefined) return <Loading />
+  const connections = useInventory()?.connections
+  if (status === undefined || connections === undefined) return <Loading />
   const { serves = [] } = status
   return (
     <>
@@ -56,7 +58,7 @@ function Connections({ connections }: { connections: InventoryConnection[] }) {
             </>
           ),
         },
-        { head: 'Name', by: ({ client }) => client.connection_name ?? client.product ?? '–' },
+        { head: 'Name', by: ({ client }) => clientNameOf(client) ?? '–' },
         { head: 'Protocol', by: ({ protocol, isSecure }) => (isSecure ? `${protocol} with TLS` : protocol) },
         { head: 'User', by: ({ user }) => user || '–' },
         { head: 'Peer', cell: ({ peer }) => <Peer id={peer} /> },
@@ -74,7 +76,14 @@ function Close({ peer, name, address }: InventoryConnection) {
     return `The connection from ${address} was closed.`
   }
   return (
-    <Ask label="Close…" title={`Close the connection from ${address}`} verb="Close the connection" isDanger act={close}>
+    <Ask
+      label="Close…"
+      title={`Close the connection from ${address}`}
+      verb="Close the connection"
+      needs
+      isDanger
+      act={close}
+    >
       <p>Its unacknowledged messages go to other consumers. The client may connect again.</p>
     </Ask>
   )

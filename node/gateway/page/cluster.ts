@@ -1,5 +1,5 @@
 /** Polls the state of the cluster's peers for the web console, and looks up a peer's name by its id. */
-import type { Member, MeshPeer, PeerId } from '../../base/types.ts'
+import type { ClusterInventory, Member, MeshPeer, PeerId } from '../../base/types.ts'
 import { lastPolled, usePolled } from './state.ts'
 import { shortId } from './text.ts'
 
@@ -57,7 +57,8 @@ export function useKnownPeers(): KnownPeer[] | undefined {
  */
 export function peerLabel(id: string): string {
   const members = lastPolled<Member[]>(membersPath) ?? []
-  const peers = [...members, ...(lastPolled<SeenPeer[]>(meshPath) ?? [])]
+  const listed = lastPolled<ClusterInventory>('/v1/inventory')?.peers ?? []
+  const peers = [...members, ...(lastPolled<SeenPeer[]>(meshPath) ?? []), ...listed]
   const name = peers.find((each) => each.id === id && each.name)?.name
   if (name === undefined) return shortId(id)
   // If the peer is a member of the cluster, ignore guests with the same name. Otherwise the member's label would change

@@ -4,7 +4,7 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { textIn, useSubmit } from './forms.tsx'
-import { isReadOnly } from './me.ts'
+import { may, type Needs } from './may.ts'
 import { Failure } from './parts.tsx'
 import { many } from './text.ts'
 
@@ -16,17 +16,18 @@ export interface Content {
 interface ComposeProps {
   verb: 'Publish' | 'Send' | 'Append'
   noun: 'record' | 'message'
+  needs: Needs
   children: ComponentChildren
   /** Sends the record, and resolves with the text of the notice that the user then sees. */
   send(content: Content, form: FormData): Promise<string>
 }
 
-export function Compose({ verb, noun, children, send }: ComposeProps) {
+export function Compose({ verb, noun, needs, children, send }: ComposeProps) {
   const [value, setValue] = useState('')
   const { submit, failure, isBusy } = useSubmit(async (form) =>
     send({ value, headers: headersIn(textIn(form, 'headers')) }, form),
   )
-  if (isReadOnly()) return null
+  if (!may(needs)) return null
   return (
     <details class="compose">
       <summary>
@@ -35,7 +36,7 @@ export function Compose({ verb, noun, children, send }: ComposeProps) {
       <form onSubmit={submit}>
         <label class="wide">
           Value
-          <textarea rows={4} required value={value} onInput={(event) => setValue(event.currentTarget.value)} />
+          <textarea rows={4} value={value} onInput={(event) => setValue(event.currentTarget.value)} />
         </label>
         {value !== '' && !isJson(value) && (
           <p class="soft wide">This value is not JSON, so consumers that expect JSON cannot decode it.</p>

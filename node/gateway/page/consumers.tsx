@@ -1,6 +1,6 @@
 /** Shows the consumers of the whole cluster, each with its client's address, its prefetch and what it holds. */
 import type { InventoryConsumer, InventorySubscription } from '../../base/types.ts'
-import { linkTo } from './address.ts'
+import { findIn, linkTo } from './address.ts'
 import { Empty, Loading, NamespaceTag, Peer, Title } from './parts.tsx'
 import { useInventory } from './state.ts'
 import { type Column, Table } from './table.tsx'
@@ -11,7 +11,11 @@ const holdersMax = 2
 const columns: Column<InventoryConsumer>[] = [
   { head: 'Consumer', by: ({ name }) => name || 'unnamed' },
   { head: 'Protocol', by: ({ protocol }) => protocol },
-  { head: 'Address', by: ({ address }) => address ?? '–' },
+  {
+    head: 'Connection',
+    by: ({ address }) => address ?? '–',
+    cell: ({ address }) => (address === undefined ? '–' : <a href={findIn('clients', address)}>{address}</a>),
+  },
   { head: 'User', by: ({ user }) => user || '–' },
   { head: 'Peer', cell: ({ peer }) => <Peer id={peer} /> },
   { head: 'Prefetch', by: ({ prefetch }) => prefetch },

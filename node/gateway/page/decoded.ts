@@ -1,4 +1,4 @@
-/** Replaces the values of records that name a schema with the JSON that the schema makes of them. */
+/** Adds to the records that name a schema the JSON that the schema makes of their values. */
 import { useEffect, useState } from 'preact/hooks'
 import type { ShownValue } from '../http/scan.ts'
 import { post } from './api.ts'
@@ -27,7 +27,7 @@ export function useDecoded<R extends Stored>(source: string, records: R[]): R[] 
   }, [wanted.map(keyOf).join()])
   return records.map((record) => {
     const value = texts.get(keyOf(record))
-    return typeof value === 'string' ? { ...record, value, encoding: 'text', isDecoded: true } : record
+    return typeof value === 'string' ? { ...record, decoded: value } : record
   })
 }
 
@@ -38,10 +38,15 @@ function namesSchema(record: Stored): boolean {
   const { value, encoding, headers } = record
   const isMarked =
     'grapevine-schema-version' in headers || (encoding === 'text' ? value.startsWith('\0') : /^A[A-P]/.test(value))
-  return isMarked && atob(base64Of(record)).length === record.bytes
+  return isMarked && rawOf(record).length === record.bytes
 }
 
-function base64Of({ value, encoding }: Stored): string {
-  if (encoding === 'base64') return value
-  return btoa(Array.from(new TextEncoder().encode(value), (byte) => String.fromCharCode(byte)).join(''))
+export function rawOf({ value, encoding }: Omit<ShownValue, 'bytes'>): Uint8Array<ArrayBuffer> {
+  if (encoding === 'text') return new TextEncoder().encode(value)
+  return Uint8Array.from(atob(value), (char) => char.charCodeAt(0))
+}
+
+export function base64Of(shown: Omit<ShownValue, 'bytes'>): string {
+  if (shown.encoding === 'base64') return shown.value
+  return btoa(Array.from(rawOf(shown), (byte) => String.fromCharCode(byte)).join(''))
 }

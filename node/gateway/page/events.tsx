@@ -1,8 +1,10 @@
 /** This page of the web console lists the peer's recent events, including those from before the console was opened. */
+
 import type { ComponentChildren } from 'preact'
 import type { PeerEvent } from '../../base/types.ts'
 import { Empty, Named, Peer, Title } from './parts.tsx'
 import { usePolled } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { bytes, many, when } from './text.ts'
 
 export function Events() {
@@ -33,6 +35,7 @@ const harmless = [
   'topic-deleted',
   'changed',
   'importing',
+  'link-changed',
 ]
 
 function isBad({ type }: PeerEvent): boolean {
@@ -63,7 +66,7 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
     case 'topic-deleted':
       return [
         <Peer key="peer" id={event.by} />,
-        ` deleted ${event.topic} on all peers. This peer had ${many(event.records, 'record')} of it.`,
+        ` deleted ${nameText(event.topic)} on all peers. This peer had ${many(event.records, 'record')} of it.`,
       ]
     case 'damage-found':
       return [
@@ -107,6 +110,8 @@ function sentenceOf(event: PeerEvent): ComponentChildren {
       return `${event.user} at ${event.address} made a change: ${event.action}`
     case 'importing':
       return `${event.isDone ? 'Imported' : 'Importing'} ${event.queue} after an upgrade: ${many(event.moved, 'message')}.`
+    case 'link-changed':
+      return `The link ${event.link} is ${event.state}${event.reason === undefined ? '' : `: ${event.reason}`}.`
     case 'topic-taken':
     case 'not-joined':
     case 'not-handed-over':

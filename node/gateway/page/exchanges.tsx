@@ -5,10 +5,10 @@ import { post } from './api.ts'
 import { bindingsOf, Destination, IncomingBindings, matchOf, OutgoingBindings } from './bindings.tsx'
 import { Compose, type Content } from './compose.tsx'
 import { Routing } from './exchange-drawing.tsx'
-import { Ask, NameField, newNameIn, textIn } from './forms.tsx'
+import { Ask, Choice, NameField, namedOptions, newStoredNameIn, textIn, useOwnNamespaces } from './forms.tsx'
 import { Empty, Fact, Loading, Named, NamedTitle, Title } from './parts.tsx'
 import { useExchanges } from './state.ts'
-import { isSameNamespace, searchText } from './stored-name.ts'
+import { isSameNamespace, nameText, searchText, splitName } from './stored-name.ts'
 import { isSearchedFor, Table } from './table.tsx'
 import { many } from './text.ts'
 
@@ -29,7 +29,7 @@ export function Exchanges() {
   return (
     <>
       <Title text="Exchanges">
-        <Create existing={exchanges ?? []} />
+        <Create existing={exchanges} />
       </Title>
       {exchanges === undefined && <Loading />}
       {exchanges?.length === 0 && <Empty>There are no exchanges yet.</Empty>}
@@ -87,7 +87,7 @@ export function Exchange({ name }: { name: string }) {
         {exchange !== undefined && (
           <>
             <Change exchange={exchange} all={exchanges ?? []} />
-            <Delete exchange={exchange} />
+            {!splitName(name).name.startsWith('amq.') && <Delete exchange={exchange} />}
           </>
         )}
       </NamedTitle>
@@ -120,17 +120,18 @@ export function Exchange({ name }: { name: string }) {
   )
 }
 
-function Create({ existing }: { existing: ExchangeSummary[] }) {
+function Create({ existing }: { existing: ExchangeSummary[] | undefined }) {
+  const namespaces = useOwnNamespaces()
   const create = async (form: FormData) => {
-    const exchange = newNameIn(form, existing)
-    const options = { type: textIn(form, 'type'), alternate: textIn(form, 'alternate') || undefined }
+    const exchange = await newStoredNameIn(form, existing)
+    const options = { type: textIn(form, 'type') }
     await post('/v1/exchange/declare', { exchange, options })
     goTo('exchanges', exchange)
-    return `The exchange ${exchange} was created.`
+    return `The exchange ${nameText(exchange)} was created.`
   }
   return (
-    <Ask label="New exchange…" title="New exchange" verb="Create" act={create}>
-      <NameField />
+    <Ask label="New exchange…" title="New exchange" verb="Create" needs={namespaces.length > 0} act={create}>
+      <NameField namespaces={namespaces} />
       <label>
         Type (cannot be changed later)
         <select name="type">
@@ -141,7 +142,6 @@ function Create({ existing }: { existing: ExchangeSummary[] }) {
           ))}
         </select>
       </label>
-      <AlternateField all={existing} />
     </Ask>
   )
 }
@@ -150,31 +150,32 @@ function Change({ exchange, all }: { exchange: ExchangeSummary; all: ExchangeSum
   const change = async (form: FormData) => {
     const settings = { alternate: textIn(form, 'alternate') || null }
     await post('/v1/exchange/configure', { exchange: exchange.name, settings })
-    return `The settings of ${exchange.name} were changed.`
+    return `The settings of ${nameText(exchange.name)} were changed.`
   }
   return (
-    <Ask label="Settings…" title={`Settings of ${exchange.name}`} verb="Save" act={change}>
+    <Ask
+      label="Settings…"
+      title={`Settings of ${nameText(exchange.name)}`}
+      verb="Save"
+      needs={['/v1/exchange/configure', { exchange: exchange.name }]}
+      act={change}
+    >
       <AlternateField all={all} of={exchange} />
       <p class="soft">Clients that declare this exchange must name the same alternate exchange.</p>
     </Ask>
   )
 }
 
-function AlternateField({ all, of }: { all: ExchangeSummary[]; of?: ExchangeSummary }) {
-  const others = all.filter(({ name }) => name !== of?.name && isSameNamespace(name, of?.name ?? ''))
-  const names = new Set([...others.map(({ name }) => name), ...(of?.alternate ? [of.alternate] : [])])
+function AlternateField({ all, of }: { all: ExchangeSummary[]; of: ExchangeSummary }) {
+  const others = all.flatMap(({ name }) => (name !== of.name && isSameNamespace(name, of.name) ? name : []))
   return (
-    <label>
-      Alternate exchange, for messages that match no binding
-      <select name="alternate">
-        <option value="">none</option>
-        {[...names].map((name) => (
-          <option key={name} selected={name === of?.alternate}>
-            {name}
-          </option>
-        ))}
-      </select>
-    </label>
+    <Choice
+      label="Alternate exchange, for messages that match no binding"
+      name="alternate"
+      options={namedOptions([...others, of.alternate])}
+      value={of.alternate}
+      empty="none"
+    />
   )
 }
 
@@ -186,7 +187,7 @@ function Publish({ name }: { name: string }) {
     return `The message was routed to ${many(queues, 'queue')}.`
   }
   return (
-    <Compose verb="Publish" noun="message" send={send}>
+    <Compose verb="Publish" noun="message" needs={['/v1/exchange/publish', { exchange: name }]} send={send}>
       <label>
         Routing key <input name="route" />
       </label>
@@ -198,10 +199,17 @@ function Delete({ exchange: { name, bindings } }: { exchange: ExchangeSummary })
   const remove = async () => {
     await post('/v1/exchange/delete', { exchange: name })
     goTo('exchanges')
-    return `The exchange ${name} was deleted.`
+    return `The exchange ${nameText(name)} was deleted.`
   }
   return (
-    <Ask label="Delete this exchange…" title={`Delete ${name}`} verb="Delete the exchange" isDanger act={remove}>
+    <Ask
+      label="Delete this exchange…"
+      title={`Delete ${nameText(name)}`}
+      verb="Delete the exchange"
+      needs={['/v1/exchange/delete', { exchange: name }]}
+      isDanger
+      act={remove}
+    >
       <p>
         This deletes the exchange and its {many(bindings.length, 'binding')} on all peers. The queues and their messages
         remain.

@@ -1,9 +1,14 @@
 /** Provides the dialogs, forms and input fields of the web console. */
 import type { ComponentChildren } from 'preact'
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { isReadOnly } from './me.ts'
+import type { NamespaceSummary } from '../../base/types.ts'
+import type { Moved } from '../http/broker.ts'
+import { get } from './api.ts'
+import { may, type Needs } from './may.ts'
+import { hasAny } from './me.ts'
 import { Failure } from './parts.tsx'
-import { refresh, say } from './state.ts'
+import { refresh, say, usePolled } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { count, messageOf } from './text.ts'
 
 /** Carries out the action of a form, and resolves with the text of the notice that the user then sees. */
@@ -37,10 +42,17 @@ interface DialogProps {
   act: Act
 }
 
+interface AskProps extends DialogProps {
+  label: string
+  /** The request that the action makes. A user who may not make it gets no button. */
+  needs: Needs
+  isDisabled?: boolean
+}
+
 /** A button that opens a dialog. The action runs only when the user confirms it there. */
-export function Ask({ label, isDisabled, ...dialog }: DialogProps & { label: string; isDisabled?: boolean }) {
+export function Ask({ label, needs, isDisabled, ...dialog }: AskProps) {
   const [isOpen, setOpen] = useState(false)
-  if (isReadOnly()) return null
+  if (!may(needs)) return null
   return (
     <>
       <button type="button" onClick={() => setOpen(true)} disabled={isDisabled}>
@@ -76,37 +88,117 @@ function Dialog({ title, verb, isDanger, children, act, onClose }: DialogProps &
   )
 }
 
-export function SettingsForm({ act, children }: { act: Act; children: ComponentChildren }) {
-  const { submit, failure, isBusy } = useSubmit(act)
+interface SettingsProps {
+  needs: Needs
+  act: Act
+  /** Says what saving would remove. The user must then save a second time. */
+  lossOf?(form: FormData): string | undefined
+  children: ComponentChildren
+}
+
+export function SettingsForm({ needs, act, lossOf, children }: SettingsProps) {
+  const [loss, setLoss] = useState<string>()
+  const { submit, failure, isBusy } = useSubmit(act, () => setLoss(undefined))
+  const isAllowed = may(needs)
+  const onSubmit = (event: SubmitEvent) => {
+    const found = loss === undefined ? lossOf?.(new FormData(event.currentTarget as HTMLFormElement)) : undefined
+    if (found === undefined) return submit(event)
+    event.preventDefault()
+    return setLoss(found)
+  }
   return (
-    <form class="settings" onSubmit={submit}>
-      {children}
-      <Failure text={failure} />
-      <div class="actions wide">
-        <button type="submit" class="main" disabled={isBusy || isReadOnly()}>
-          Save
-        </button>
-      </div>
+    <form onSubmit={onSubmit} onInput={() => setLoss(undefined)}>
+      <fieldset class="settings" disabled={!isAllowed}>
+        {children}
+        <Failure text={failure || (loss ?? '')} />
+        {isAllowed && (
+          <div class="actions wide">
+            <button type="submit" class={loss === undefined ? 'main' : 'danger'} disabled={isBusy}>
+              {loss === undefined ? 'Save' : 'Save and remove'}
+            </button>
+          </div>
+        )}
+      </fieldset>
     </form>
   )
 }
 
-/** The input field for the name of a new topic, queue, exchange or log. */
-export function NameField() {
+interface ChoiceProps {
+  label: string
+  name: string
+  /** The values, or the values with their texts. */
+  options: readonly (string | readonly [value: string, text: string])[]
+  value?: string | undefined
+  /** The text of the choice that gives no value. If this property is omitted, the field is required. */
+  empty?: string
+}
+
+export function Choice({ label, name, options, value, empty }: ChoiceProps) {
+  const all = options.map((each) => (typeof each === 'string' ? ([each, each] as const) : each))
   return (
     <label>
-      Name{' '}
-      <input name="name" required maxLength={249} pattern="[A-Za-z0-9._\-]+" title="Letters, digits, dots, _ and -" />
+      {label}
+      <select name={name} required={empty === undefined}>
+        {empty !== undefined && <option value="">{empty}</option>}
+        {all.map(([each, text]) => (
+          <option key={each} value={each} selected={each === value}>
+            {text}
+          </option>
+        ))}
+      </select>
     </label>
   )
 }
+
+/** Returns the options of a `Choice` among stored names. */
+export function namedOptions(names: Iterable<string | null | undefined>): [string, string][] {
+  const given = [...new Set(names)].filter((name) => typeof name === 'string')
+  return given.sort().map((name) => [name, nameText(name)])
+}
+
+export const useNamespaces = () => usePolled<NamespaceSummary[]>('/v1/namespaces', 4_000)
+
+/** Returns the namespaces in which the user has this permission on some names. */
+export function useOwnNamespaces(right: 'configure' | 'write' = 'configure'): string[] {
+  return (useNamespaces() ?? []).map(({ name }) => name).filter((name) => hasAny(right, name))
+}
+
+export function NamespaceField({ namespaces }: { namespaces: readonly string[] }) {
+  if (namespaces.length === 1) return <input type="hidden" name="namespace" value={namespaces[0]} />
+  return <Choice label="In namespace" name="namespace" options={namespaces} />
+}
+
+/** The fields for the name of a new topic, queue, exchange or log. */
+export function NameField({ namespaces }: { namespaces: readonly string[] }) {
+  return (
+    <>
+      <label>
+        Name <input name="name" required maxLength={249} autocomplete="off" />
+      </label>
+      <NamespaceField namespaces={namespaces} />
+    </>
+  )
+}
+
+type Existing = readonly { name: string }[] | undefined
 
 /**
  * Returns the name that was entered in the form. Throws if `existing` already has that name. The console must check
  * this itself, because the API would overwrite the settings of the existing object.
  */
-export function newNameIn(form: FormData, existing: readonly { name: string }[] = []): string {
-  const name = textIn(form, 'name')
+export function newNameIn(form: FormData, existing: Existing): string {
+  return requireNew(textIn(form, 'name').trim(), existing)
+}
+
+/** Like `newNameIn`, for the fields of `NameField`. Resolves with the stored name. */
+export async function newStoredNameIn(form: FormData, existing: Existing): Promise<string> {
+  const named = { namespace: textIn(form, 'namespace'), name: newNameIn(form, []) }
+  return requireNew((await get<{ storedName: string }>('/v1/stored-name', named)).storedName, existing)
+}
+
+function requireNew(name: string, existing: Existing): string {
+  if (name === '') throw new Error('The name is empty.')
+  if (existing === undefined) throw new Error('The existing names are not loaded yet. Try again.')
   if (existing.some((each) => each.name === name)) throw new Error(`${name} exists already. Choose another name.`)
   return name
 }
@@ -179,15 +271,23 @@ const partMax = 1_000
 
 /**
  * Calls `part` repeatedly, until no records are left or `total` records have been processed. `part(max)` must process
- * at most `max` records. Returns the number of processed records.
+ * at most `max` records.
  */
-export async function repeat(part: (max: number) => Promise<{ count: number }>, total = Infinity): Promise<number> {
+export async function repeat(part: (max: number) => Promise<Moved>, total = Infinity): Promise<Moved> {
   let done = 0
   while (done < total) {
-    const { count: more } = await part(Math.min(partMax, total - done))
-    if (more === 0) break
+    const { count: more, stoppedBy } = await part(Math.min(partMax, total - done)).catch((error) => {
+      throw done === 0 ? error : new Error(`${count(done)} were moved, and then: ${messageOf(error)}`)
+    })
     done += more
+    if (more === 0 || stoppedBy !== undefined) return { count: done, stoppedBy }
     say(`${count(done)} so far…`)
   }
-  return done
+  return { count: done }
+}
+
+/** Returns a sentence, with a leading space, if a move has stopped early. */
+export function whyStopped({ stoppedBy }: Moved): string {
+  if (stoppedBy === undefined) return ''
+  return ` The others remain, because the ${stoppedBy === 'full' ? 'destination is full' : 'queue is paused'}.`
 }

@@ -1,21 +1,24 @@
 /** This page of the web console shows the lag, the consumers and the dead letters of one group on a topic. */
+
 import type { GroupSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { ackRate, Chart, useHistory } from './chart.tsx'
 import { DeadLetters } from './dead-letters.tsx'
-import { Ask, changesOf, NumberField, numberIn, textIn } from './forms.tsx'
+import { Ask, Choice, changesOf, NumberField, namedOptions, numberIn, textIn } from './forms.tsx'
 import { groupTypes } from './groups.tsx'
-import { Empty, Fact, Loading, Named, Peer, Title } from './parts.tsx'
+import { Empty, Fact, Loading, Named, ownerOf, Peer, Title } from './parts.tsx'
 import { deliveryLimit } from './queue-rules.tsx'
 import { Seek } from './seek.tsx'
-import { useGroups } from './state.ts'
+import { useGroups, useLinks, useOtherQueues } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { Table } from './table.tsx'
 import { allOf, duration, exactDuration, many, rate } from './text.ts'
 
 export function Group({ topic, name }: { topic: string; name: string }) {
   const groups = useGroups(topic)
   const group = groups?.find((each) => each.topic === topic && each.name === name)
+  const owner = ownerOf(name, useLinks())
   const history = useHistory(`group/${topic}/${name}`)
   const published = useHistory(`topic/${topic}`)?.values.published
   return (
@@ -28,23 +31,14 @@ export function Group({ topic, name }: { topic: string; name: string }) {
           </>
         }
       >
-        {group !== undefined && (
-          <>
-            <Seek
-              name={name}
-              lag={group.lag}
-              topic={topic}
-              seek={(to) => post('/v1/group/seek', { ...refOf(group), to })}
-            />
-            <Change group={group} />
-            <DeleteGroup
-              name={name}
-              from={topic}
-              lag={group.lag}
-              remove={() => post('/v1/group/delete', refOf(group))}
-            />
-          </>
-        )}
+        {group !== undefined &&
+          (owner ?? (
+            <>
+              <Seek name={name} lag={group.lag} topic={topic} needs={['/v1/group/seek', refOf(group)]} />
+              <Change group={group} />
+              <DeleteGroup name={name} from={topic} lag={group.lag} needs={['/v1/group/delete', refOf(group)]} />
+            </>
+          ))}
       </Title>
       {groups === undefined && <Loading />}
       {groups !== undefined && group === undefined && <Empty>This group does not exist.</Empty>}
@@ -78,7 +72,7 @@ export function Group({ topic, name }: { topic: string; name: string }) {
           <Settings {...group} />
           <h2>Consumers</h2>
           <Members label={`Consumers of ${name}`} {...group} />
-          <DeadLetters name={name} from={topic} to={group.settings.deadLetter} api="/v1/group" group={refOf(group)} />
+          <DeadLetters name={name} from={topic} to={group.settings.deadLetter} kind="topic" group={refOf(group)} />
         </>
       )}
     </>
@@ -91,7 +85,7 @@ function Settings({ settings: { type, leaseMs, maxReceives, deadLetter } }: Grou
       <Fact name="Type">{groupTypes[type]}</Fact>
       <Fact name="Lease">A record is redelivered if it is not acknowledged within {exactDuration(leaseMs)}.</Fact>
       <Fact name="Delivery limit">{deliveryLimit(maxReceives, 'record')}</Fact>
-      <Fact name="Dead letters">Moved to the queue {deadLetter}.</Fact>
+      <Fact name="Dead letters">Moved to the queue {nameText(deadLetter)}.</Fact>
     </dl>
   )
 }
@@ -119,20 +113,24 @@ interface DeleteProps {
   /** The topic or log that the group reads. */
   from: string
   lag: number | undefined
-  remove(): Promise<unknown>
+  needs: readonly [path: string, body: object]
+  /** Kafka's consumers keep their group from being deleted. */
+  kafkaConsumers?: number
 }
 
-export function DeleteGroup({ name, from, lag, remove }: DeleteProps) {
+export function DeleteGroup({ name, from, lag, needs, kafkaConsumers = 0 }: DeleteProps) {
   const act = async () => {
-    await remove()
+    await post(...needs)
     goTo('groups')
     return `The group ${name} was deleted.`
   }
+  if (kafkaConsumers > 0)
+    return <span class="soft">To delete the group, stop its {many(kafkaConsumers, 'consumer')}.</span>
   return (
-    <Ask label="Delete…" title={`Delete ${name}`} verb="Delete the group" isDanger act={act}>
+    <Ask label="Delete…" title={`Delete ${name}`} verb="Delete the group" needs={needs} isDanger act={act}>
       <p>
-        This deletes the position of the group on all peers and stops its consumers. No record is removed from {from}.
-        {lag !== undefined && ` The group has ${allOf(lag, 'unacknowledged record')}.`}
+        This deletes the position of the group on all peers and stops its consumers. No record is removed from{' '}
+        {nameText(from)}.{lag !== undefined && ` The group has ${allOf(lag, 'unacknowledged record')}.`}
       </p>
     </Ask>
   )
@@ -140,6 +138,7 @@ export function DeleteGroup({ name, from, lag, remove }: DeleteProps) {
 
 function Change({ group }: { group: GroupSummary }) {
   const { leaseMs, maxReceives, deadLetter } = group.settings
+  const queues = useOtherQueues(group.topic)
   const change = async (form: FormData) => {
     const current = { leaseMs, maxReceives, deadLetter }
     const wanted = changesOf(current, {
@@ -155,12 +154,21 @@ function Change({ group }: { group: GroupSummary }) {
     return `The settings of ${group.name} were changed.`
   }
   return (
-    <Ask label="Settings…" title={`Settings of ${group.name}`} verb="Save" act={change}>
+    <Ask
+      label="Settings…"
+      title={`Settings of ${group.name}`}
+      verb="Save"
+      needs={['/v1/group', { ...refOf(group), options: { leaseMs } }]}
+      act={change}
+    >
       <NumberField label="Lease in seconds" name="lease" value={leaseMs} unit={1_000} min={1} />
       <NumberField label="Delivery limit (0 for no limit)" name="receives" value={maxReceives} max={1_000} />
-      <label>
-        Dead-letter queue <input name="dead" required defaultValue={deadLetter} />
-      </label>
+      <Choice
+        label="Dead-letter queue"
+        name="dead"
+        options={namedOptions([deadLetter, ...queues])}
+        value={deadLetter}
+      />
     </Ask>
   )
 }

@@ -1,4 +1,5 @@
 /** The console page that lists the consumer groups of all topics and logs. */
+
 import type { GroupSummary } from '../../base/types.ts'
 import type { LogGroupJson } from '../http/api/page.ts'
 import { linkTo } from './address.ts'
@@ -6,6 +7,7 @@ import { post } from './api.ts'
 import { Ask, newNameIn, textIn } from './forms.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
 import { useGroups, useLogs } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { type Column, Table } from './table.tsx'
 
 export interface GroupRow {
@@ -88,7 +90,13 @@ export function NewGroup({ topic, existing }: { topic: string; existing: GroupSu
     return `The group ${group} was created.`
   }
   return (
-    <Ask label="New group…" title={`New group on ${topic}`} verb="Create" act={create}>
+    <Ask
+      label="New group…"
+      title={`New group on ${nameText(topic)}`}
+      verb="Create"
+      needs={['/v1/group', { topic, options: { leaseMs: 1 } }]}
+      act={create}
+    >
       <label>
         Name{' '}
         <input

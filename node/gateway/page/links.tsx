@@ -1,8 +1,10 @@
 /** This page of the web console lists the links to other clusters, and the flows of one link. */
+
 import { isStuck, problemOf, totalsOf } from '../../base/diagnosis/link-backlog.ts'
 import type { LinkSummary } from '../../base/types.ts'
 import { linkTo } from './address.ts'
 import { ageColumn } from './backlog.tsx'
+import { Invite, JoinLink, LinkActions, NewLink } from './link-actions.tsx'
 import { Empty, Fact, Loading, NamespaceTag, Peer, Title } from './parts.tsx'
 import { useLinks } from './state.ts'
 import { Table } from './table.tsx'
@@ -12,18 +14,16 @@ export function Links() {
   const links = useLinks()?.map((link) => ({ ...link, ...totalsOf(link.flows) }))
   return (
     <>
-      <Title text="Links" />
+      <Title text="Links">
+        <NewLink existing={links} />
+        <JoinLink />
+      </Title>
       {links === undefined && <Loading />}
-      {links?.length === 0 && (
-        <Empty>
-          This cluster has no links to other clusters. <code>grapevine link invite</code> creates one.
-        </Empty>
-      )}
+      {links?.length === 0 && <Empty>This cluster has no links to other clusters.</Empty>}
       {links !== undefined && links.length > 0 && (
         <Table
           isMain
           label="Links"
-          // The table shows only its first rows, so stuck links come first.
           rows={links.toSorted((a, b) => Number(isStuck(b)) - Number(isStuck(a)))}
           keyOf={({ name }) => name}
           textOf={({ name, state }) => `${name} ${state}`}
@@ -55,7 +55,10 @@ export function Link({ name }: { name: string }) {
   const link = links?.find((each) => each.name === name)
   return (
     <>
-      <Title text={name} path={<a href={linkTo('links')}>Links</a>} />
+      <Title text={name} path={<a href={linkTo('links')}>Links</a>}>
+        {link !== undefined && <LinkActions {...link} />}
+      </Title>
+      <Invite name={name} />
       {links === undefined && <Loading />}
       {links !== undefined && link === undefined && <Empty>There is no such link.</Empty>}
       {link !== undefined && <Details {...link} />}

@@ -3,15 +3,14 @@
  * and the group's dead letters.
  */
 import { linkTo } from './address.ts'
-import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'
 import { ConsumerTable } from './consumers.tsx'
 import { DeadLetters } from './dead-letters.tsx'
 import { DeleteGroup } from './group.tsx'
-import { commaList, Empty, Fact, Loading, Named, Peer, Title } from './parts.tsx'
+import { commaList, Empty, Fact, Loading, Named, ownerOf, Peer, Title } from './parts.tsx'
 import { Seek } from './seek.tsx'
-import { useInventory, useLogs } from './state.ts'
-import { Table } from './table.tsx'
+import { useInventory, useLinks, useLogs } from './state.ts'
+import { known, Table } from './table.tsx'
 
 export function LogGroup({ log, name }: { log: string; name: string }) {
   const groups = useLogs()?.groups
@@ -22,6 +21,8 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
   const listed = subscriptions?.find(
     (each) => each.kind === 'log-group' && each.storedSource === log && each.name === name,
   )
+  const owner = ownerOf(name, useLinks())
+  const kafkaConsumers = listed?.consumers.filter(({ protocol }) => protocol === 'kafka').length ?? 0
   const consumers = [...new Set(group?.members?.map(({ peer }) => peer))]
   return (
     <>
@@ -33,12 +34,19 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
           </>
         }
       >
-        {group !== undefined && (
-          <>
-            <Seek name={name} lag={group.lag} seek={(to) => post('/v1/log/group/seek', { ...ref, to })} />
-            <DeleteGroup name={name} from={log} lag={group.lag} remove={() => post('/v1/log/group/delete', ref)} />
-          </>
-        )}
+        {group !== undefined &&
+          (owner ?? (
+            <>
+              <Seek name={name} lag={group.lag} needs={['/v1/log/group/seek', ref]} />
+              <DeleteGroup
+                name={name}
+                from={log}
+                lag={group.lag}
+                needs={['/v1/log/group/delete', ref]}
+                kafkaConsumers={kafkaConsumers}
+              />
+            </>
+          ))}
       </Title>
       {groups === undefined && <Loading />}
       {groups !== undefined && group === undefined && <Empty>This group does not exist.</Empty>}
@@ -68,13 +76,17 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
             columns={[
               { head: 'Partition', cell: ({ partition }) => partition },
               { head: 'Assigned to', cell: ({ holder }) => (holder === undefined ? '–' : <Peer id={holder} />) },
-              { head: 'Next offset', by: ({ next }) => next },
+              {
+                head: 'Next offset',
+                by: ({ next }) => next,
+                cell: ({ next, hasNoCommit }) => (hasNoCommit ? 'no commit' : known(next)),
+              },
               { head: 'End offset', by: ({ end }) => end },
               { head: 'Lag', by: ({ lag }) => lag },
               { head: 'Removed before delivery', by: ({ missed }) => missed },
             ]}
           />
-          <DeadLetters name={name} from={log} to={`${log}.dead`} api="/v1/log/group" group={ref} />
+          <DeadLetters name={name} from={log} to={`${log}.dead`} kind="log" group={ref} />
         </>
       )}
     </>

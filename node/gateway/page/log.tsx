@@ -2,6 +2,7 @@
  * The console page for one log. It shows the log's records, groups and settings, and the leader and voters of each
  * partition.
  */
+
 import type { LogPartition, LogPlace, LogStatus } from '../../base/types.ts'
 import { place, setQuery } from './address.ts'
 import { post } from './api.ts'
@@ -9,10 +10,12 @@ import { Chart, useHistory } from './chart.tsx'
 import { Compose, type Content } from './compose.tsx'
 import { textIn } from './forms.tsx'
 import { type GroupRow, GroupTable, logGroupRow } from './groups.tsx'
+import { Grow, Recover, Trim } from './log-actions.tsx'
 import { LogState, lacksQuorum } from './logs.tsx'
 import { Empty, Fact, Loading, NamedTitle, Peer, Tabs } from './parts.tsx'
 import { Search } from './search.tsx'
 import { useLogs } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { Table } from './table.tsx'
 import { count, many, rate, sum } from './text.ts'
 import { Delete, Settings } from './topic-settings.tsx'
@@ -24,7 +27,14 @@ export function Log({ name }: { name: string }) {
   return (
     <>
       <NamedTitle list="Logs" name={name}>
-        {log !== undefined && <Delete name={name} kind="log" records={undefined} />}
+        {log !== undefined && (
+          <>
+            {log.state.some(lacksQuorum) && <Recover log={name} />}
+            <Grow {...log} />
+            <Trim {...log} />
+            <Delete name={name} kind="log" records={undefined} />
+          </>
+        )}
       </NamedTitle>
       {all === undefined && <Loading />}
       {all !== undefined && log === undefined && <Empty>This log does not exist.</Empty>}
@@ -56,7 +66,7 @@ function Known({ log, groups }: { log: LogStatus; groups: GroupRow[] }) {
             <LogState {...log} />
           </Fact>
           <Fact name="Records appended">{count(sum(state.map(({ end }) => end)))}</Fact>
-          <Fact name="Replication factor">{log.replicas}</Fact>
+          <Fact name="Replication factor">{log.effectiveReplicas ?? log.replicas}</Fact>
         </dl>
       </div>
       <Tabs
@@ -74,7 +84,7 @@ function Known({ log, groups }: { log: LogStatus; groups: GroupRow[] }) {
         groups.length === 0 ? (
           <Empty>No group reads this log.</Empty>
         ) : (
-          <GroupTable label={`Groups of ${name}`} groups={groups} />
+          <GroupTable label={`Groups of ${nameText(name)}`} groups={groups} />
         )
       ) : part === 'settings' ? (
         <Settings kind="log" name={name} />
@@ -97,7 +107,7 @@ function Browser({ log: { name, state, isReadOnly } }: { log: LogStatus }) {
   return (
     <>
       {!isReadOnly && (
-        <Compose verb="Append" noun="record" send={append}>
+        <Compose verb="Append" noun="record" needs={['/v1/log/append', { log: name }]} send={append}>
           <label>
             Key <input name="key" />
           </label>

@@ -1,13 +1,15 @@
 /** This page of the web console lists the logs. */
+
 import type { LogPartition, LogStatus } from '../../base/types.ts'
 import { goTo } from './address.ts'
 import { post } from './api.ts'
-import { Ask, NameField, NumberField, newNameIn, numberIn } from './forms.tsx'
+import { Ask, NameField, NumberField, newStoredNameIn, numberIn, useOwnNamespaces } from './forms.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
 import { useLogs } from './state.ts'
-import { searchText } from './stored-name.ts'
+import { nameText, searchText } from './stored-name.ts'
 import { Table } from './table.tsx'
 import { sum } from './text.ts'
+import { Transactions } from './transactions.tsx'
 
 export function Logs() {
   const logs = useLogs()?.logs
@@ -30,11 +32,12 @@ export function Logs() {
             { head: 'State', cell: (log) => <LogState {...log} /> },
             { head: 'Records appended', by: ({ state }) => sum(state.map(({ end }) => end)) },
             { head: 'Partitions', by: ({ partitions }) => partitions },
-            { head: 'Replication factor', by: ({ replicas }) => replicas },
+            { head: 'Replication factor', by: ({ replicas, effectiveReplicas = replicas }) => effectiveReplicas },
             { head: 'Groups', by: ({ groups }) => groups.length },
           ]}
         />
       )}
+      <Transactions />
     </>
   )
 }
@@ -56,16 +59,17 @@ export function LogState({ state, isReadOnly }: LogStatus) {
 }
 
 function Create({ existing }: { existing: LogStatus[] | undefined }) {
+  const namespaces = useOwnNamespaces()
   const create = async (form: FormData) => {
-    const log = newNameIn(form, existing)
+    const log = await newStoredNameIn(form, existing)
     const options = { partitions: numberIn(form, 'partitions'), replicas: numberIn(form, 'replicas') }
     await post('/v1/log/create', { log, options })
     goTo('logs', log)
-    return `The log ${log} was created.`
+    return `The log ${nameText(log)} was created.`
   }
   return (
-    <Ask label="New log…" title="New log" verb="Create" act={create}>
-      <NameField />
+    <Ask label="New log…" title="New log" verb="Create" needs={namespaces.length > 0} act={create}>
+      <NameField namespaces={namespaces} />
       <NumberField label="Partitions" name="partitions" value={1} min={1} max={1_000} />
       <label>
         Replication factor
@@ -75,7 +79,7 @@ function Create({ existing }: { existing: LogStatus[] | undefined }) {
           <option>5</option>
         </select>
       </label>
-      <p class="soft">The partitions and the replication factor cannot be changed later.</p>
+      <p class="soft">Partitions can be added later. The replication factor cannot be changed.</p>
     </Ask>
   )
 }

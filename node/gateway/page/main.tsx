@@ -3,11 +3,13 @@ import { signal } from '@preact/signals'
 import { render, type VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { linkTo, place } from './address.ts'
+import { AllDeadLetters, StoredDeadLetters } from './all-dead-letters.tsx'
 import { ApiError, codeInAddress, enter, signOut } from './api.ts'
 import { Clients } from './clients.tsx'
 import { Consumers } from './consumers.tsx'
 import { Events } from './events.tsx'
 import { Exchange, Exchanges } from './exchanges.tsx'
+import { Find, FindField } from './find.tsx'
 import { Group } from './group.tsx'
 import { Groups } from './groups.tsx'
 import icon from './icon.svg'
@@ -21,17 +23,21 @@ import { Overview } from './overview.tsx'
 import { Peers } from './peers.tsx'
 import { Queue } from './queue.tsx'
 import { Queues } from './queues.tsx'
+import { readable } from './readable.ts'
 import { OneRecord } from './record.tsx'
+import { Schedules } from './schedules.tsx'
 import { Schema, Schemas } from './schemas.tsx'
 import { Settings } from './settings.tsx'
 import { SignIn } from './sign-in.tsx'
-import { hasEnded, notice, say, trouble, useStatus } from './state.ts'
+import { notice, say, trouble, useIdentity, useStatus, whyEnded } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { Subjects } from './subjects.tsx'
 import { shortId } from './text.ts'
 import { Topic } from './topic.tsx'
 import { Topics } from './topics.tsx'
 import { User } from './user.tsx'
 import { Users } from './users.tsx'
+import { Webhooks } from './webhooks.tsx'
 
 /**
  * The views, in the order of the navigation bar. Each function receives the segments of the address that follow the
@@ -43,6 +49,7 @@ const views: Record<string, (names: (string | undefined)[]) => VNode> = {
   links: ([name]) => (name === undefined ? <Links /> : <Link key={name} name={name} />),
   topics: ([name]) => (name === undefined ? <Topics /> : <Topic key={name} name={name} />),
   queues: ([name]) => (name === undefined ? <Queues /> : <Queue key={name} name={name} />),
+  'dead-letters': ([name]) => (name === undefined ? <AllDeadLetters /> : <StoredDeadLetters key={name} name={name} />),
   exchanges: ([name]) => (name === undefined ? <Exchanges /> : <Exchange key={name} name={name} />),
   logs([name, , group]) {
     if (name === undefined) return <Logs />
@@ -65,6 +72,8 @@ const views: Record<string, (names: (string | undefined)[]) => VNode> = {
     ) : (
       <Schema key={`${namespace} ${subject}`} {...{ namespace, subject, version }} />
     ),
+  schedules: () => <Schedules />,
+  webhooks: () => <Webhooks />,
   consumers: () => <Consumers />,
   clients: () => <Clients />,
   users: ([name]) => (name === undefined ? <Users /> : <User key={name} name={name} />),
@@ -81,6 +90,7 @@ function isShown(view: string): boolean {
 
 function viewOf(view: string, names: string[]): VNode | undefined {
   if (!isShown(view)) return <p>Your user may not see this view.</p>
+  if (view === 'find') return <Find />
   if (view === 'records') return <OneRecord key={names.join('/')} id={names.join('/')} />
   return Object.hasOwn(views, view) ? views[view]?.(names) : <Overview />
 }
@@ -98,11 +108,14 @@ function setTheme(next: (typeof themes)[number]): void {
 function Page() {
   const { view, names } = place.value
   const status = useStatus()
+  useIdentity()
   const [name = ''] = names
   // A group on a log has an address under `#/logs`, but belongs to the section "Groups" of the navigation bar.
   const section = view === 'logs' && names.length > 2 ? 'groups' : view
   useEffect(() => {
-    document.title = [name, view[0]?.toUpperCase() + view.slice(1), 'Grapevine'].filter(Boolean).join(' · ')
+    document.title = [nameText(name), view[0]?.toUpperCase() + view.slice(1).replace('-', ' '), 'Grapevine']
+      .filter(Boolean)
+      .join(' · ')
     scrollTo(0, 0)
   }, [view, name])
   return (
@@ -119,12 +132,13 @@ function Page() {
             .filter(isShown)
             .map((each) => (
               <a key={each} href={linkTo(each)} aria-current={section === each ? 'page' : undefined}>
-                {each}
+                {each.replace('-', ' ')}
               </a>
             ))}
         </nav>
+        <FindField />
         {status !== undefined && (
-          <a class="me" href={linkTo('peers', status.id)}>
+          <a class="me" href={seesCluster() ? linkTo('peers', status.id) : undefined}>
             Connected to {status.name ?? shortId(status.id)}
           </a>
         )}
@@ -140,7 +154,7 @@ function Page() {
           {me.value?.level === 'read-only' && ' (read-only)'}
         </button>
       </header>
-      {trouble.value !== undefined && <Trouble error={trouble.value} />}
+      <Trouble hasMajority={status?.hasMajority} />
       <main id="content" tabIndex={-1}>
         {viewOf(view, names)}
       </main>
@@ -160,15 +174,25 @@ function Page() {
 
 /** Leaving the page when the session has ended also stops its polls. */
 function Console() {
-  return hasEnded.value ? <SignIn why="This session has ended. It has expired, or the peer was restarted." /> : <Page />
+  return whyEnded.value === undefined ? <Page /> : <SignIn why={`This session has ended: ${whyEnded.value}.`} />
 }
 
-function Trouble({ error }: { error: ApiError }) {
-  const silent =
-    'The peer does not respond. Check that it is still running. The console shows the last data that it received.'
+/** Shows one cause, because the failures of the other polls follow from it. */
+function Trouble({ hasMajority }: { hasMajority: boolean | undefined }) {
+  const error = trouble.value
+  if (error === undefined && hasMajority !== false) return null
   return (
     <p class="trouble" role="alert">
-      {error.status === 0 ? silent : `The data may be out of date: ${error.message}.`}
+      {error?.status === 0 ? (
+        'The peer does not respond. Check that it is still running. The console shows the last data that it received.'
+      ) : hasMajority === false ? (
+        <>
+          This peer cannot reach a majority of the cluster. Changes are refused, and data may be out of date.{' '}
+          {isAdministrator() && <a href={linkTo('overview')}>Repair the cluster</a>}
+        </>
+      ) : (
+        `The data may be out of date: ${readable(error?.message ?? '')}.`
+      )}
     </p>
   )
 }

@@ -1,18 +1,18 @@
 /** The console pages for namespaces. One page lists all namespaces, and the other shows a namespace and its quota. */
+import { useState } from 'preact/hooks'
 import type { NamespaceSummary, Quota } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
-import { Ask, NumberField, newNameIn, numberIn, SettingsForm, textIn } from './forms.tsx'
+import { Ask, NumberField, newNameIn, numberIn, SettingsForm, textIn, useNamespaces } from './forms.tsx'
+import { isAdministrator, me } from './me.ts'
 import { commaList, Empty, Fact, Loading, Title } from './parts.tsx'
 import { Permissions } from './permissions.tsx'
-import { useExchanges, useLogs, usePolled, useQueues } from './state.ts'
+import { useExchanges, useInventory, useLogs } from './state.ts'
 import { splitName } from './stored-name.ts'
-import { Table } from './table.tsx'
-import { count, many } from './text.ts'
+import { known, Table } from './table.tsx'
+import { allOf, count, many } from './text.ts'
 import { useTopics } from './topics.tsx'
 import { useUsers } from './users.tsx'
-
-export const useNamespaces = () => usePolled<NamespaceSummary[]>('/v1/namespaces', 4_000)
 
 /** The page for a namespace shows at most this many topics. The same limit applies to queues, exchanges and logs. */
 const listedMax = 30
@@ -65,7 +65,9 @@ export function Namespaces() {
 export function Namespace({ name }: { name: string }) {
   const namespaces = useNamespaces()
   const namespace = namespaces?.find((each) => each.name === name)
-  const grants = (useUsers() ?? []).flatMap((user) =>
+  const { user: own = '', rights = [] } = me.value ?? {}
+  const users = useUsers()
+  const grants = (users ?? [{ name: own, rights }]).flatMap((user) =>
     user.rights.flatMap((rights) => (rights.namespace === name ? [{ ...rights, user: user.name }] : [])),
   )
   const save = async (form: FormData) => {
@@ -83,7 +85,7 @@ export function Namespace({ name }: { name: string }) {
         <>
           <Contents {...namespace} />
           <h2>Quota</h2>
-          <SettingsForm act={save}>
+          <SettingsForm needs={isAdministrator()} act={save}>
             <QuotaFields {...namespace.quota} />
             <p class="soft wide">
               The quota applies to the clients of all protocols on all peers together. Existing queues and connections
@@ -91,7 +93,8 @@ export function Namespace({ name }: { name: string }) {
             </p>
           </SettingsForm>
           <h2>Permissions</h2>
-          {grants.length === 0 && (
+          {!isAdministrator() && <Empty>Only an administrator sees the permissions of other users.</Empty>}
+          {users !== undefined && grants.length === 0 && (
             <Empty>
               No <a href={linkTo('users')}>user</a> has permissions in this namespace.
             </Empty>
@@ -104,11 +107,14 @@ export function Namespace({ name }: { name: string }) {
 }
 
 function Contents(namespace: NamespaceSummary) {
-  const stored = { topics: useTopics(), queues: useQueues(), exchanges: useExchanges(), logs: useLogs()?.logs }
+  const [limit, setLimit] = useState(listedMax)
+  const queues = useInventory()?.queues.map(({ storedName }) => ({ name: storedName }))
+  const stored = { topics: useTopics(), queues, exchanges: useExchanges(), logs: useLogs()?.logs }
   const listOf = (view: keyof typeof stored) => {
     const own = (stored[view] ?? []).filter(({ name }) => splitName(name).namespace === namespace.name)
-    const links = namespace[view].slice(0, listedMax).map((name) => {
-      const found = own.find((each) => splitName(each.name).name === name)
+    const byName = new Map(own.map((each) => [splitName(each.name).name, each]))
+    const links = namespace[view].slice(0, limit).map((name) => {
+      const found = byName.get(name)
       return found === undefined ? (
         name
       ) : (
@@ -118,7 +124,12 @@ function Contents(namespace: NamespaceSummary) {
       )
     })
     const more = namespace[view].length - links.length
-    return commaList(more > 0 ? [...links, `and ${count(more)} more`] : links)
+    const rest = (
+      <button type="button" class="link" onClick={() => setLimit(Number.POSITIVE_INFINITY)}>
+        and {count(more)} more
+      </button>
+    )
+    return commaList(more > 0 ? [...links, rest] : links)
   }
   return (
     <dl>
@@ -126,38 +137,51 @@ function Contents(namespace: NamespaceSummary) {
       <Fact name="Queues">{listOf('queues')}</Fact>
       <Fact name="Exchanges">{listOf('exchanges')}</Fact>
       <Fact name="Logs">{listOf('logs')}</Fact>
+      <Fact name="Schemas">{commaList(namespace.schemas ?? ['unknown'])}</Fact>
+      <Fact name="Retained messages">{known(namespace.retained)}</Fact>
       <Fact name="Policies">{commaList(namespace.policies)}</Fact>
     </dl>
   )
 }
 
-function QuotaFields({ maxQueues, maxConnections }: Quota) {
+const MiB = 1_048_576
+
+function QuotaFields({ maxQueues, maxConnections, maxStorageBytes, maxBytesPerSecond }: Quota) {
   return (
     <>
       <NumberField label="Maximum queues" name="queues" value={maxQueues} empty="no limit" />
-      <NumberField label="Maximum AMQP connections" name="connections" value={maxConnections} empty="no limit" />
+      <NumberField label="Maximum connections" name="connections" value={maxConnections} empty="no limit" />
+      <NumberField label="Maximum storage in MiB" name="storage" value={maxStorageBytes} unit={MiB} empty="no limit" />
+      <NumberField
+        label="Maximum rate in MiB per second"
+        name="rate"
+        value={maxBytesPerSecond}
+        unit={MiB}
+        empty="no limit"
+      />
     </>
   )
 }
 
 function quotaIn(form: FormData) {
-  return { maxQueues: numberIn(form, 'queues'), maxConnections: numberIn(form, 'connections') }
+  return {
+    maxQueues: numberIn(form, 'queues'),
+    maxConnections: numberIn(form, 'connections'),
+    maxStorageBytes: numberIn(form, 'storage', MiB),
+    maxBytesPerSecond: numberIn(form, 'rate', MiB),
+  }
 }
 
 function Create({ existing }: { existing: NamespaceSummary[] | undefined }) {
   const create = async (form: FormData) => {
     const name = newNameIn(form, existing)
-    const { maxQueues, maxConnections } = quotaIn(form)
-    await post('/v1/namespace/create', {
-      name,
-      maxQueues: maxQueues ?? undefined,
-      maxConnections: maxConnections ?? undefined,
-    })
+    const limits = Object.entries(quotaIn(form)).filter(([, limit]) => limit !== null)
+    await post('/v1/namespace/create', { name, ...Object.fromEntries(limits) })
     goTo('namespaces', name)
     return `The namespace ${name} was created.`
   }
   return (
-    <Ask label="New namespace…" title="New namespace" verb="Create" act={create}>
+    <Ask needs={isAdministrator()} label="New namespace…" title="New namespace" verb="Create" act={create}>
       <label>
         Name <input name="name" required />
       </label>
@@ -166,36 +190,42 @@ function Create({ existing }: { existing: NamespaceSummary[] | undefined }) {
   )
 }
 
-function Delete({ name, topics, queues, exchanges, logs, policies }: NamespaceSummary) {
+function Delete({ name, topics, queues, exchanges, logs, policies, schemas = [], retained }: NamespaceSummary) {
   const kinds = [
     [topics, 'topic'],
     [queues, 'queue'],
     [exchanges, 'exchange'],
     [logs, 'log'],
     [policies, 'policy', 'policies'],
+    [schemas, 'schema'],
   ] as const
   const contents = kinds.flatMap(([names, one, several]) =>
     names.length > 0 ? [many(names.length, one, several)] : [],
   )
+  if (retained !== 0) contents.push(allOf(retained, 'retained message'))
   const remove = async (form: FormData) => {
-    const force = contents.length > 0
-    if (force && textIn(form, 'confirm') !== name) throw new Error(`Type ${name} to confirm the deletion.`)
-    await post('/v1/namespace/delete', { name, force })
+    if (textIn(form, 'confirm') !== name) throw new Error(`Type ${name} to confirm the deletion.`)
+    await post('/v1/namespace/delete', { name, force: true })
     goTo('namespaces')
     return `The namespace ${name} was deleted.`
   }
   return (
-    <Ask label="Delete this namespace…" title={`Delete ${name}`} verb="Delete the namespace" isDanger act={remove}>
+    <Ask
+      needs={isAdministrator()}
+      label="Delete this namespace…"
+      title={`Delete ${name}`}
+      verb="Delete the namespace"
+      isDanger
+      act={remove}
+    >
       <p>
         This permanently deletes the namespace on all peers
-        {contents.length > 0 && `, including ${contents.join(', ')} and all of their records`}. It also clears all
-        permissions in the namespace.
+        {contents.length > 0 && `, including ${contents.join(', ')} and all of their records`}. It also ends the
+        namespace's sessions and schedules, and clears all permissions in it.
       </p>
-      {contents.length > 0 && (
-        <label>
-          Type the name of the namespace to confirm <input name="confirm" required autocomplete="off" />
-        </label>
-      )}
+      <label>
+        Type the name of the namespace to confirm <input name="confirm" required autocomplete="off" />
+      </label>
     </Ask>
   )
 }

@@ -1,4 +1,5 @@
 /** The start page of the web console shows whether the cluster is healthy. */
+
 import type { ComponentChildren } from 'preact'
 import type { Member, Shortfall } from '../../base/types.ts'
 import type { HealthJson } from '../http/api/page.ts'
@@ -7,8 +8,10 @@ import { type Backlog, BacklogTable, backlogsOf } from './backlog.tsx'
 import { Chart, useHistory } from './chart.tsx'
 import { type KnownPeer, peerLabel, useKnownPeers, useMembers } from './cluster.ts'
 import { seesCluster } from './me.ts'
-import { Empty, Named, Title } from './parts.tsx'
+import { Empty, Loading, Named, Title } from './parts.tsx'
 import { PeerTable } from './peers.tsx'
+import { readable } from './readable.ts'
+import { Repair } from './repair.tsx'
 import { trouble, useInventory, useLinks, useLogs, usePolled } from './state.ts'
 import { Table } from './table.tsx'
 import { bytes, count, many, rate, sum } from './text.ts'
@@ -26,6 +29,7 @@ export function Overview() {
     return (
       <>
         <Title text="Overview" />
+        {backlogs === undefined && <Loading />}
         {backlogs?.every(({ records }) => records === 0) && <Empty>No messages are waiting in your namespaces.</Empty>}
         <BacklogTable backlogs={backlogs ?? []} />
       </>
@@ -34,6 +38,7 @@ export function Overview() {
     <>
       <Title text="Overview" />
       <Verdict health={health} members={members} />
+      <Repair members={members} />
       <Tiles health={health} members={members} peers={peers} backlogs={backlogs} />
       <BacklogTable backlogs={backlogs ?? []} />
       <Charts backlogs={backlogs} />
@@ -74,7 +79,7 @@ function Verdict(known: Known) {
             <li key={says}>
               <span class={`state ${severity}`}>{severity === 'wrong' ? 'Problem' : 'Warning'}</span>
               <span>
-                {withCode(says)}
+                {withCode(readable(says))}
                 {/* Consecutive findings with the same advice show it once, after the last of them. */}
                 {advice !== findings[at + 1]?.advice && <small>{withCode(advice)}</small>}
               </span>
@@ -126,6 +131,7 @@ function Tiles({ health, members, peers, backlogs }: TilesProps) {
       </Tile>
       <Tile name="Backlog" value={waiting === undefined ? undefined : count(waiting)}>
         unacknowledged records
+        {backlogs?.some(({ records }) => records === undefined) && ', and more whose peers do not answer'}
       </Tile>
     </dl>
   )

@@ -2,21 +2,36 @@
 import type { ComponentChildren } from 'preact'
 import { linkTo, place } from './address.ts'
 import { peerLabel, useMembers } from './cluster.ts'
-import { splitName } from './stored-name.ts'
+import { may, type Needs } from './may.ts'
+import { seesCluster } from './me.ts'
+import { readable } from './readable.ts'
+import { trouble } from './state.ts'
+import { nameText, splitName } from './stored-name.ts'
 
 export function Empty({ children }: { children: ComponentChildren }) {
   return <p class="soft">{children}</p>
 }
 
-export const Loading = () => <Empty>Loading…</Empty>
+export const Loading = () => <Empty>{trouble.value === undefined ? 'Loading…' : 'This could not be loaded.'}</Empty>
 
-export const NoMessages = () => <Empty>A read-only user cannot see messages.</Empty>
+/** Shows its children only to a user who may read the messages. */
+export function IfReadable({ needs, children }: { needs: Needs; children: ComponentChildren }) {
+  const isAllowed = may(needs)
+  if (isAllowed === undefined) return <Loading />
+  return isAllowed ? children : <Empty>Your user may not see these messages.</Empty>
+}
+
+/** Says where an object is changed that belongs to a link. Returns undefined for any other object. */
+export function ownerOf(name: string, links: readonly { name: string }[] | undefined): ComponentChildren {
+  const link = links?.find((each) => name === `link/${each.name}` || name === `link-${each.name}`)
+  return link && <a href={linkTo('links', link.name)}>Belongs to the link {link.name}</a>
+}
 
 export function Failure({ text }: { text: string }) {
   if (text === '') return null
   return (
     <p class="bad wide" role="alert">
-      {text}
+      {readable(text)}
     </p>
   )
 }
@@ -33,7 +48,7 @@ export function Fact({ name, children }: { name: string; children: ComponentChil
 export function Peer({ id }: { id: string }) {
   useMembers()
   return (
-    <a class="id" href={linkTo('peers', id)} title={id}>
+    <a class="id" href={seesCluster() ? linkTo('peers', id) : undefined} title={id}>
       {peerLabel(id)}
     </a>
   )
@@ -43,9 +58,7 @@ export function Peer({ id }: { id: string }) {
 export function Named({ view, name }: { view: string; name: string }) {
   return (
     <>
-      <a href={linkTo(view, name)} title={name}>
-        {splitName(name).name}
-      </a>
+      <a href={linkTo(view, name)}>{splitName(name).name}</a>
       <NamespaceTag namespace={splitName(name).namespace} />
     </>
   )
@@ -87,7 +100,7 @@ export function NamedTitle({ list, name, children }: { list: string; name: strin
   const split = splitName(name)
   const path = (
     <>
-      <a href={linkTo(list.toLowerCase())}>{list}</a>
+      <a href={linkTo(list.toLowerCase().replace(' ', '-'))}>{list}</a>
       {split.namespace !== '/' && (
         <>
           {' '}
@@ -108,7 +121,7 @@ export function Tabs({ at, parts }: { at: string[]; parts: [part: string, label:
   const [view = '', ...names] = at
   const now = place.value.names[names.length] ?? ''
   return (
-    <nav class="tabs" aria-label={`About ${at.at(-1)}`}>
+    <nav class="tabs" aria-label={`About ${nameText(at.at(-1) ?? '')}`}>
       {parts.map(([part, label]) => (
         <a
           key={part}

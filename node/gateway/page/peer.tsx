@@ -2,12 +2,14 @@
  * This page of the web console shows the state, replicas and connections of one peer. It also lets the user remove the
  * peer from the cluster.
  */
+
 import type { FriendStatus, Member } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'
 import { type KnownPeer, peerLabel, type SeenPeer } from './cluster.ts'
 import { Ask, Check } from './forms.tsx'
+import { isAdministrator } from './me.ts'
 import { commaList, Empty, Fact, Loading, Named, Peer, Title } from './parts.tsx'
 import { refresh, say, usePolled, useStatus } from './state.ts'
 import { Table } from './table.tsx'
@@ -175,7 +177,7 @@ function Connections({ friends }: SeenPeer) {
   )
 }
 
-function Remove({ member: { id, state, isRemoving }, isSelf }: { member: Member; isSelf: boolean }) {
+export function Remove({ member: { id, state, isRemoving }, isSelf }: { member: Member; isSelf: boolean }) {
   const label = peerLabel(id)
   const remove = async (form: FormData) => {
     const removal = post('/v1/peers/remove', { peer: id, force: form.has('force') }).then(
@@ -189,6 +191,7 @@ function Remove({ member: { id, state, isRemoving }, isSelf }: { member: Member;
   }
   return (
     <Ask
+      needs={isAdministrator()}
       label={isRemoving ? 'Finish the removal…' : 'Remove from the cluster…'}
       title={`Remove ${label}`}
       verb="Remove the peer"

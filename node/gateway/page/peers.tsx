@@ -1,11 +1,14 @@
 /** The console page that shows the peers of the cluster in a table and in a diagram. */
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { goTo } from './address.ts'
 import { type KnownPeer, peerLabel, type SeenPeer, useKnownPeers, useMesh } from './cluster.ts'
 import { Drawing } from './drawing.ts'
 import { Loading, Peer, Title } from './parts.tsx'
 import { PeerDetails, PeerState } from './peer.tsx'
+import { Rebalance } from './repair.tsx'
 import { useStatus } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { type Column, Table } from './table.tsx'
 import { bytes, count, duration, many, sum } from './text.ts'
 
@@ -14,7 +17,9 @@ export function Peers({ id }: { id?: string | undefined }) {
   if (id !== undefined) return <PeerDetails key={id} id={id} peers={peers} />
   return (
     <>
-      <Title text="Peers" />
+      <Title text="Peers">
+        <Rebalance />
+      </Title>
       {peers === undefined ? <Loading /> : <PeerTable isMain peers={peers} />}
       <p class="soft">
         To add a peer, run <code>grapevine invite</code> on this machine. Then run{' '}
@@ -103,7 +108,9 @@ function Connections({ mesh }: { mesh: SeenPeer[] }) {
             <select value={topic} onChange={(event) => setTopic(event.currentTarget.value)}>
               <option value="">no topic</option>
               {names.map((name) => (
-                <option key={name}>{name}</option>
+                <option key={name} value={name}>
+                  {nameText(name)}
+                </option>
               ))}
             </select>
           </label>
@@ -114,7 +121,7 @@ function Connections({ mesh }: { mesh: SeenPeer[] }) {
         <li class="self">this peer</li>
         <li class="peer">other peer</li>
         {mesh.some(({ role }) => role === 'guest') && <li class="guest">guest (holds no replicas)</li>}
-        {topic !== '' && <li class="carrier">stores {topic}</li>}
+        {topic !== '' && <li class="carrier">stores {nameText(topic)}</li>}
         <li class="drop">records in transit</li>
       </ul>
     </>

@@ -1,8 +1,10 @@
 /** The components that show and edit permissions. The user view and the namespace view both use them. */
+
 import type { Rights } from '../../base/types.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, textIn } from './forms.tsx'
+import { isAdministrator } from './me.ts'
 import { Table } from './table.tsx'
 
 /** The permissions of one user in one namespace. */
@@ -28,7 +30,7 @@ export function Permissions({ by, grants }: { by: 'user' | 'namespace'; grants: 
       columns={[
         {
           head: by === 'user' ? 'User' : 'Namespace',
-          cell: (grant) => <a href={linkTo(`${by}s`, grant[by])}>{grant[by]}</a>,
+          cell: (grant) => <a href={isAdministrator() ? linkTo(`${by}s`, grant[by]) : undefined}>{grant[by]}</a>,
         },
         ...kinds.map(([kind, head]) => ({
           head,
@@ -48,10 +50,16 @@ function Actions({ user, namespace, ...rights }: Grant) {
   }
   return (
     <div class="actions">
-      <Ask label="Edit…" title={title} verb="Save" act={(form) => setPermissions(user, namespace, form)}>
+      <Ask
+        needs={isAdministrator()}
+        label="Edit…"
+        title={title}
+        verb="Save"
+        act={(form) => setPermissions(user, namespace, form)}
+      >
         <PermissionFields {...rights} />
       </Ask>
-      <Ask label="Clear…" title={title} verb="Clear the permissions" isDanger act={clear}>
+      <Ask needs={isAdministrator()} label="Clear…" title={title} verb="Clear the permissions" isDanger act={clear}>
         <p>The user loses all access to this namespace, and its connections to the namespace are closed.</p>
       </Ask>
     </div>

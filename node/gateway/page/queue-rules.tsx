@@ -72,10 +72,9 @@ export function deadLetterRouting({ dropDead }: GroupSettings, { deadLetter }: R
 
 function deliveryOf(settings: GroupSettings, rules: Rules): Described {
   const { visibilityMs, maxReceives, deadLetter, keepInFlight } = settings
-  const { delayMs, singleActive, paused } = rules
+  const { delayMs, singleActive } = rules
   return {
-    'Declared as': rules.name,
-    'Visibility timeout': `An unacknowledged message is redelivered after ${exactDuration(visibilityMs)}.`,
+    'Visibility timeout': `An unacknowledged message is redelivered after ${exactDuration(visibilityMs)}. AMQP and JMS consumers keep theirs until they disconnect.`,
     'Delivery limit': deliveryLimit(maxReceives, 'message'),
     'Dead letters': deadLetterRouting(settings, rules) ?? (
       <>
@@ -86,7 +85,6 @@ function deliveryOf(settings: GroupSettings, rules: Rules): Described {
     'Single active consumer': singleActive && 'Only one consumer gets messages, and the others stand by.',
     'Peer failure':
       keepInFlight && 'A message stays in flight for the whole visibility timeout, even if its peer dies.',
-    Paused: paused && 'The queue accepts messages, but delivers none.',
   }
 }
 
@@ -121,7 +119,7 @@ function limitsOf(settings: GroupSettings, rules: Rules): Described {
     'Message TTL':
       expiresMs === undefined
         ? settings.keepDropped && `None. A message whose own TTL runs out ${fate}.`
-        : `A message ${fate} unless ${unless}.`,
+        : `A message ${fate} unless ${unless}. Earlier messages keep the TTL that they were sent with.`,
     'Maximum length': maxLength !== undefined && many(maxLength, 'waiting message'),
     'Maximum size': maxBytes !== undefined && `${bytes(maxBytes)} of waiting messages`,
     Overflow: (maxLength ?? maxBytes) !== undefined && overflows[rules.overflow ?? settings.overflow ?? 'drop-head'],

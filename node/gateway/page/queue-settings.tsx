@@ -1,11 +1,18 @@
 /** The fields for the settings of a queue. The form that creates a queue and the form that changes it share them. */
+
 import type { GroupSettings, QueueRulesChange, QueueSummary } from '../../base/types.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
-import { Check, changesOf, NumberField, numberIn, SettingsForm, textIn } from './forms.tsx'
+import { Check, Choice, changesOf, NumberField, namedOptions, numberIn, SettingsForm, textIn } from './forms.tsx'
+import type { Needs } from './may.ts'
+import { useExchanges, useOtherQueues } from './state.ts'
+import { isSameNamespace, nameText } from './stored-name.ts'
+import { many } from './text.ts'
 
 const second = 1_000
+
+export const configuring = (queue: string): Needs => ['/v1/queue/configure', { queue, change: { paused: true } }]
 
 /** Each number has a label, a unit, its lowest value, and the meaning of an empty field. */
 const numbers = {
@@ -16,6 +23,9 @@ const numbers = {
   maxLength: { label: 'Maximum length in messages', unit: 1, min: 1, empty: 'no limit' },
   maxBytes: { label: 'Maximum size in bytes', unit: 1, min: 1, empty: 'no limit' },
   unusedMs: { label: 'Queue TTL in seconds without use', unit: second, min: 0.001, empty: 'none' },
+  maxInFlight: { label: 'Maximum messages in flight', unit: 1, min: 1, empty: 'no limit' },
+  maxRate: { label: 'Maximum deliveries in a period', unit: 1, min: 1, empty: 'no limit' },
+  ratePeriodMs: { label: 'That period in seconds', unit: second, min: 0.001, empty: '1' },
 }
 
 const flags = {
@@ -58,12 +68,8 @@ export function DeliveryFields({ visibilityMs, maxReceives }: Values) {
   )
 }
 
-export function OtherFields(values: Values) {
-  const text = (label: string, name: 'deadLetter' | 'deadLetterExchange' | 'deadLetterRoute', empty: string) => (
-    <label>
-      {label} <input name={name} placeholder={empty} defaultValue={values[name] ?? ''} />
-    </label>
-  )
+/** Without `queue`, the fields are for a new queue, whose namespace is not chosen yet. */
+export function OtherFields({ values, queue }: { values: Values; queue?: string }) {
   return (
     <>
       {numberNames.map((name) => (
@@ -78,14 +84,40 @@ export function OtherFields(values: Values) {
           </option>
         </select>
       </label>
-      {text('Dead-letter queue', 'deadLetter', values.deadLetterExchange ? 'replaced by the exchange' : 'QUEUE.dead')}
-      {text('Dead-letter exchange', 'deadLetterExchange', 'none')}
-      {text('Dead-letter routing key', 'deadLetterRoute', 'that of the message')}
+      {queue !== undefined && <DeadLetterFields values={values} queue={queue} />}
       {flagNames.map((name) => (
         <Check key={name} name={name} isOn={values[name] === true}>
           {flags[name]}
         </Check>
       ))}
+    </>
+  )
+}
+
+function DeadLetterFields({ values, queue }: { values: Values; queue: string }) {
+  const { deadLetter, deadLetterExchange, deadLetterRoute } = values
+  const queues = useOtherQueues(queue)
+  const exchanges = (useExchanges() ?? []).flatMap(({ name }) => (isSameNamespace(name, queue) ? name : []))
+  return (
+    <>
+      <Choice
+        label="Dead-letter queue"
+        name="deadLetter"
+        options={namedOptions([...queues, deadLetter])}
+        value={deadLetter ?? undefined}
+        empty={deadLetterExchange ? 'replaced by the exchange' : 'the default'}
+      />
+      <Choice
+        label="Dead-letter exchange"
+        name="deadLetterExchange"
+        options={namedOptions([...exchanges, deadLetterExchange])}
+        value={deadLetterExchange ?? undefined}
+        empty="none"
+      />
+      <label>
+        Dead-letter routing key{' '}
+        <input name="deadLetterRoute" placeholder="that of the message" defaultValue={deadLetterRoute ?? ''} />
+      </label>
     </>
   )
 }
@@ -124,16 +156,26 @@ function valuesOf(settings: GroupSettings, rules: Rules): Values {
   }
 }
 
-export function QueueSettings({ queue: { name, settings }, rules }: { queue: QueueSummary; rules: Rules }) {
+export function QueueSettings({ queue: { name, settings, ready }, rules }: { queue: QueueSummary; rules: Rules }) {
   const values = valuesOf(settings, rules)
   const save = async (form: FormData) => {
     await post('/v1/queue/configure', { queue: name, options: {}, change: changeIn(form, values) })
-    return `The settings of ${name} were changed.`
+    return `The settings of ${nameText(name)} were changed.`
+  }
+  const lossOf = (form: FormData) => {
+    const change = changeIn(form, values)
+    const { maxLength, maxBytes, overflow } = { ...values, ...change }
+    if (change.unusedMs || change.autoDelete) return 'The queue and its messages will be deleted when it is not used.'
+    if (overflow !== 'drop-head' || !(change.maxLength || change.maxBytes || change.overflow)) return undefined
+    if (maxLength && ready !== undefined && ready > maxLength)
+      return `The oldest ${many(ready - maxLength, 'message')} will be dropped.`
+    const isUnknown = ready === undefined ? maxLength || maxBytes : ready > 0 && maxBytes
+    return isUnknown ? 'The oldest messages beyond the limit will be dropped.' : undefined
   }
   return (
-    <SettingsForm act={save}>
+    <SettingsForm needs={configuring(name)} act={save} lossOf={lossOf}>
       <DeliveryFields {...values} />
-      <OtherFields {...values} />
+      <OtherFields values={values} queue={name} />
       <p class="soft wide">
         Retention and the replication factor are settings of the{' '}
         <a href={linkTo('topics', name, 'settings')}>topic that stores this queue</a>.

@@ -1,10 +1,11 @@
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { ageColumn } from './backlog.tsx'
-import { Ask, Check, NameField, newNameIn } from './forms.tsx'
+import { Ask, Check, NameField, newStoredNameIn, useOwnNamespaces } from './forms.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
 import { changeIn, DeliveryFields, newQueue, OtherFields } from './queue-settings.tsx'
 import { useInventory } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { known, Table } from './table.tsx'
 import { rate } from './text.ts'
 
@@ -28,7 +29,12 @@ export function Queues() {
             {
               head: 'Queue',
               by: ({ storedName }) => storedName,
-              cell: ({ storedName }) => <Named view="queues" name={storedName} />,
+              cell: ({ storedName, isPaused }) => (
+                <>
+                  <Named view="queues" name={storedName} />
+                  {isPaused && <span class="tag">paused</span>}
+                </>
+              ),
             },
             { head: 'Ready', by: ({ ready }) => ready },
             { head: 'In flight', by: ({ inFlight }) => inFlight },
@@ -37,12 +43,12 @@ export function Queues() {
               head: 'Dead letters',
               by: ({ deadLetters }) => deadLetters,
               cell: ({ storedName, deadLetters }) =>
-                deadLetters > 0 ? (
+                deadLetters ? (
                   <a class="bad" href={linkTo('queues', storedName, 'dead')}>
                     {known(deadLetters)}
                   </a>
                 ) : (
-                  '0'
+                  known(deadLetters)
                 ),
             },
             ageColumn,
@@ -65,23 +71,24 @@ export function Queues() {
 }
 
 function Create({ existing }: { existing: { name: string }[] | undefined }) {
+  const namespaces = useOwnNamespaces()
   const create = async (form: FormData) => {
-    const queue = newNameIn(form, existing)
+    const queue = await newStoredNameIn(form, existing)
     // A request without a change only reads, so this one always names a setting.
     const change = { ...changeIn(form, newQueue), fifo: form.has('fifo') }
-    await post('/v1/queue/configure', { queue, options: {}, change })
+    await post('/v1/queue/configure', { queue, options: {}, change, isNew: true })
     goTo('queues', queue)
-    return `The queue ${queue} was created.`
+    return `The queue ${nameText(queue)} was created.`
   }
   return (
-    <Ask label="New queue…" title="New queue" verb="Create" act={create}>
-      <NameField />
+    <Ask label="New queue…" title="New queue" verb="Create" needs={namespaces.length > 0} act={create}>
+      <NameField namespaces={namespaces} />
       <DeliveryFields {...newQueue} />
       <Check name="fifo">FIFO: deliver each message group in order (cannot be changed later)</Check>
       <details>
         <summary>More settings</summary>
         <div class="settings">
-          <OtherFields {...newQueue} />
+          <OtherFields values={newQueue} />
         </div>
       </details>
     </Ask>

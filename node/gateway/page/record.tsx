@@ -2,15 +2,17 @@
  * This page of the web console shows one record. It also shows which peers store the record, and the record's state in
  * each group.
  */
-import { useEffect, useState } from 'preact/hooks'
-import type { PeerId, RecordSight } from '../../base/types.ts'
-import type { ShownRecord, ShownRecords } from '../http/search.ts'
+import type { PeerId, QueueSummary, RecordSight } from '../../base/types.ts'
+import type { BrowsedJson } from '../http/api/queue.ts'
+import type { ShownRecords } from '../http/search.ts'
 import { linkTo } from './address.ts'
-import { get } from './api.ts'
-import { useDecoded } from './decoded.ts'
-import { Empty, Loading, Named, Peer, Title } from './parts.tsx'
-import { Whole } from './records.tsx'
-import { usePolled } from './state.ts'
+import { get, post } from './api.ts'
+import { may } from './may.ts'
+import { Empty, Failure, Loading, Named, Peer, Title } from './parts.tsx'
+import { refOf } from './queue-records.tsx'
+import { type ListedRecord, shownOf, Whole } from './records.tsx'
+import { withWhole } from './search.tsx'
+import { useLoaded, usePolled } from './state.ts'
 import { Table } from './table.tsx'
 import { many, when } from './text.ts'
 
@@ -18,8 +20,10 @@ export function OneRecord({ id }: { id: string }) {
   const sights = usePolled<RecordSight[]>(`/v1/why?id=${encodeURIComponent(id)}`, 5_000)
   const topic = sights?.[0]?.topic
   const offset = sights?.find((sight) => sight.held === 'here' && sight.offset !== undefined)?.offset
-  const stored = useRecord(id, topic, offset)
-  const [record] = useDecoded(topic ?? '', stored === undefined ? [] : [stored])
+  const isReadable = topic !== undefined && may(['GET /v1/records', { topic }])
+  const { value: record, failure } = useLoaded(`${isReadable} ${offset}`, async () =>
+    isReadable && offset !== undefined ? findRecord(id, topic, offset) : undefined,
+  )
   if (sights === undefined) return <Loading />
   const time = sights.find((sight) => sight.time !== undefined)?.time
   return (
@@ -39,7 +43,8 @@ export function OneRecord({ id }: { id: string }) {
         {time !== undefined && `, published ${when(time)}`}
       </p>
       {sights.length === 0 && <Empty>No reachable peer knows this record.</Empty>}
-      {record !== undefined && <Whole record={record} />}
+      {record !== undefined && topic !== undefined && <Whole source={topic} record={record} />}
+      <Failure text={failure} />
       {sights.length > 0 && (
         <>
           <h2>Replicas</h2>
@@ -71,20 +76,13 @@ function standingOf({ group, done, attempts }: RecordSight['groups'][number]): s
   return `${name}: ${done ? 'acknowledged' : attempts === 0 ? 'waiting' : `unacknowledged after ${many(attempts, 'delivery', 'deliveries')}`}`
 }
 
-/**
- * Fetches the record with this id, by searching the records around `offset`. The offset is only approximate, because it
- * may come from another peer, and a record has different offsets on different peers.
- */
-function useRecord(id: string, topic: string | undefined, offset: number | undefined): ShownRecord | undefined {
-  const [record, setRecord] = useState<ShownRecord>()
-  useEffect(() => {
-    if (topic === undefined || offset === undefined) return
-    const from = Math.max(0, offset - 200)
-    get<ShownRecords>(`/v1/records?${new URLSearchParams({ topic, offset: String(from), max: '500' })}`).then(
-      ({ records }) => setRecord(records.find((each) => each.id === id)),
-      // The trace is still shown, without the value.
-      () => undefined,
-    )
-  }, [id, topic, offset])
-  return record
+/** The offset is only approximate, because it may come from another peer, where the record has another offset. */
+async function findRecord(id: string, topic: string, offset: number): Promise<ListedRecord | undefined> {
+  const from = Math.max(0, offset - 200)
+  const { records } = await get<ShownRecords>('/v1/records', { topic, offset: String(from), max: '500' })
+  const record = records.find((each) => each.id === id)
+  if (record !== undefined) return withWhole({ topic }, record)
+  const [queue] = await get<QueueSummary[]>('/v1/queues', { name: topic })
+  const browsed = queue && (await post<BrowsedJson>('/v1/queue/browse', { ...refOf(queue), offset, max: 1 }))
+  return browsed?.records.map(shownOf).find((each) => each.id === id)
 }

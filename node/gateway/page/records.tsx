@@ -4,21 +4,26 @@ import type { QueueRecordJson } from '../http/record-json.ts'
 import type { ShownValue } from '../http/scan.ts'
 import type { ShownRecord } from '../http/search.ts'
 import { linkTo } from './address.ts'
-import { useDecoded } from './decoded.ts'
+import { post } from './api.ts'
+import { base64Of, rawOf, useDecoded } from './decoded.ts'
+import { seesCluster } from './me.ts'
 import { Fact, Peer } from './parts.tsx'
-import { say } from './state.ts'
+import { useLoaded } from './state.ts'
+import { splitName } from './stored-name.ts'
 import { type Column, Table } from './table.tsx'
-import { bytes, many, when } from './text.ts'
+import { cut, many, when } from './text.ts'
+import { ShortValue, Value } from './value.tsx'
 
 /** A record of a topic, a queue or a log. Records of a log have no publisher. */
 export type ListedRecord = Pick<ShownRecord, 'id' | 'offset' | 'time' | 'key' | 'headers' | keyof ShownValue> & {
   publisher?: string
-  /** Whether `value` is the JSON that a schema has made of the stored bytes. */
-  isDecoded?: boolean
+  isTombstone?: boolean
+  /** The JSON that a schema has made of the stored value. */
+  decoded?: string | undefined
+  /** Set if `value` may be only the beginning. */
+  loadWhole?(): Promise<ShownValue>
 }
 
-/** The table truncates values and keys to these lengths. */
-const valueChars = 200
 const keyChars = 30
 
 export function Records({
@@ -53,46 +58,42 @@ export function Records({
     { head: 'Offset', by: ({ offset }) => offset, cell: ({ offset }) => offset },
     { head: 'Key', cell: ({ key }) => (key === undefined ? '–' : cut(key, keyChars)) },
     ...more,
-    { head: 'Value', cell: ({ value }) => <code>{cut(value, valueChars)}</code> },
+    { head: 'Value', cell: (record) => <ShortValue {...record} /> },
   ]
   return (
     <Table
       label={label}
       rows={records}
+      showsAll
       keyOf={({ id }) => id}
       columns={columns}
-      details={(record) => (record.id === open ? <Whole record={record} /> : undefined)}
+      details={(record) => (record.id === open ? <Whole source={source} record={record} /> : undefined)}
     />
   )
 }
 
-export function Whole({ record }: { record: ListedRecord }) {
-  const { id, publisher, headers, value, encoding } = record
-  const shown = pretty(record)
-  const isCut = !record.isDecoded && encoding === 'text' && new TextEncoder().encode(value).length < record.bytes
+export function Whole({ source, record }: { source: string; record: ListedRecord }) {
+  const { id, publisher, headers } = record
   return (
     <>
-      <pre>{shown}</pre>
-      <button type="button" class="link" onClick={() => copy(shown)}>
-        Copy the value
-      </button>
-      {record.isDecoded && <p class="soft">The value is shown as its schema decodes it.</p>}
-      {isCut && <p class="soft">The value has {bytes(record.bytes)}, and only its beginning is shown.</p>}
+      <Value source={source} record={record} />
       <dl>
         {Object.entries(headers).map(([name, text]) => (
           <Fact key={name} name={name}>
             {text}
           </Fact>
         ))}
-        {record.key !== undefined && <Fact name="Key">{record.key}</Fact>}
+        {record.key !== undefined && (
+          <Fact name="Key">
+            <Key source={source} text={record.key} />
+          </Fact>
+        )}
         {publisher !== undefined && (
           <>
             <Fact name="Published by">
               <Peer id={publisher} />
             </Fact>
-            <Fact name="Record">
-              <a href={linkTo('records', ...id.split('/'))}>{id}</a>
-            </Fact>
+            <Fact name="Record">{seesCluster() ? <a href={linkTo('records', ...id.split('/'))}>{id}</a> : id}</Fact>
           </>
         )}
       </dl>
@@ -100,25 +101,16 @@ export function Whole({ record }: { record: ListedRecord }) {
   )
 }
 
-async function copy(text: string): Promise<void> {
-  await navigator.clipboard.writeText(text)
-  say('Copied.')
-}
-
-export function cut(text: string, chars: number): string {
-  return text.length > chars ? `${text.slice(0, chars)}…` : text
-}
-
-export function pretty({ value, encoding, isDecoded }: Pick<ListedRecord, 'value' | 'encoding' | 'isDecoded'>): string {
-  // Parsing would round a long number.
-  if (isDecoded && /\d{16}/.test(value)) return value
-  if (encoding === 'base64') return `(base64) ${value}`
-  try {
-    return JSON.stringify(JSON.parse(value), null, 2)
-  } catch {
-    // The value is not JSON, so it is shown as it is.
-    return value
-  }
+/** A key that begins with a zero byte may name a schema. `keyTextOf` in the core says how bytes become this text. */
+function Key({ source, text }: { source: string; text: string }) {
+  const { value: [decoded] = [] } = useLoaded(text, async () => {
+    if (!text.startsWith('\0')) return []
+    const isBinary = /\p{Surrogate}/u.test(text)
+    const latin1 = () => text.replace(/./gs, (char) => String.fromCharCode(char.charCodeAt(0) & 0xff))
+    const value = isBinary ? btoa(latin1()) : base64Of({ value: text, encoding: 'text' })
+    return post<(string | null)[]>('/v1/schema/decode', { ...splitName(source), records: [{ value }], isKey: true })
+  })
+  return decoded ?? text
 }
 
 const reasons: Record<string, string> = {
@@ -126,14 +118,27 @@ const reasons: Record<string, string> = {
   rejected: 'rejected by a consumer',
   expired: 'expired',
   maxlen: 'the queue was full',
+  unknown: 'sent here directly',
+}
+
+export function reasonText(reason: string): string {
+  return Object.hasOwn(reasons, reason) ? (reasons[reason] as string) : 'reached the delivery limit'
 }
 
 /** Shows why a record became a dead letter. */
 export const reasonColumn: Column<ListedRecord> = {
   head: 'Reason',
-  cell({ headers: { 'grapevine-dead-reason': reason = '', 'grapevine-dead-attempts': attempts = '0' } }) {
-    if (Object.hasOwn(reasons, reason)) return reasons[reason]
-    return `unacknowledged after ${many(Number(attempts), 'delivery', 'deliveries')}`
+  cell({ headers }) {
+    const {
+      'grapevine-dead-reason': reason = '',
+      'grapevine-dead-attempts': attempts,
+      'grapevine-dead-error': error,
+    } = headers
+    const isLimit = attempts !== undefined && !Object.hasOwn(reasons, reason)
+    const text = isLimit
+      ? `unacknowledged after ${many(Number(attempts), 'delivery', 'deliveries')}`
+      : reasonText(reason)
+    return reason === '' ? '–' : error === undefined ? text : `${text}: ${error}`
   },
 }
 
@@ -143,7 +148,7 @@ export function shownOf(record: QueueRecordJson): ShownRecord {
 
 /** A base64 value is shown as text if its bytes are valid UTF-8. */
 export function shownValueOf(value: string): ShownValue {
-  const raw = Uint8Array.from(atob(value), (char) => char.charCodeAt(0))
+  const raw = rawOf({ value, encoding: 'base64' })
   try {
     return {
       value: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(raw),

@@ -1,13 +1,12 @@
 /** Lists the schemas of all namespaces, and shows the versions of one subject. */
-import { useEffect, useState } from 'preact/hooks'
-import type { SchemaVersion } from '../../base/types.ts'
-import { linkTo } from './address.ts'
+import type { Compatibility, SchemaVersion } from '../../base/types.ts'
+import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
+import { Ask, Choice, textIn } from './forms.tsx'
 import { commaList, Empty, Fact, Failure, Loading, NamespaceTag, Tabs, Title } from './parts.tsx'
-import { pretty } from './records.tsx'
-import { useInventory } from './state.ts'
+import { useInventory, useLoaded } from './state.ts'
 import { Table } from './table.tsx'
-import { messageOf } from './text.ts'
+import { indented } from './text.ts'
 
 export function Schemas() {
   const schemas = useInventory()?.schemas
@@ -68,7 +67,11 @@ export function Schema({
             <NamespaceTag namespace={namespace} />
           </>
         }
-      />
+      >
+        {summary !== undefined && number !== undefined && (
+          <Actions {...{ namespace, subject }} version={number} level={summary.compatibility} />
+        )}
+      </Title>
       {schemas === undefined ? <Loading /> : summary === undefined && <Empty>This subject does not exist.</Empty>}
       {summary !== undefined && number !== undefined && (
         <>
@@ -91,14 +94,10 @@ export function Schema({
 }
 
 function Version({ namespace, subject, version }: { namespace: string; subject: string; version: number }) {
-  const [found, setFound] = useState<SchemaVersion | string>()
-  useEffect(() => {
-    post<SchemaVersion>('/v1/schema/get', { namespace, subject, version }).then(setFound, (error) =>
-      setFound(messageOf(error)),
-    )
-  }, [namespace, subject, version])
-  if (found === undefined) return <Loading />
-  if (typeof found === 'string') return <Failure text={found} />
+  const { value: found, failure } = useLoaded(subject, () =>
+    post<SchemaVersion>('/v1/schema/get', { namespace, subject, version }),
+  )
+  if (found === undefined) return failure === '' ? <Loading /> : <Failure text={failure} />
   const links = found.references.map((each) => (
     <a key={each.name} href={linkTo('schemas', namespace, each.subject, `${each.version}`)}>
       {each.name}
@@ -111,7 +110,53 @@ function Version({ namespace, subject, version }: { namespace: string; subject: 
         <Fact name="Format">{found.format}</Fact>
         <Fact name="References">{commaList(links)}</Fact>
       </dl>
-      <pre>{pretty({ value: found.schema, encoding: 'text', isDecoded: true })}</pre>
+      <pre>{indented(found.schema) ?? found.schema}</pre>
+    </>
+  )
+}
+
+const levels: readonly Compatibility[] = [
+  'none',
+  'backward',
+  'backward-transitive',
+  'forward',
+  'forward-transitive',
+  'full',
+  'full-transitive',
+]
+
+function Actions({ version, level, ...ref }: { namespace: string; subject: string; version: number; level: string }) {
+  const { subject } = ref
+  const change = async (form: FormData) => {
+    await post('/v1/schema/compatibility', { ...ref, level: textIn(form, 'level') })
+    return `The compatibility of ${subject} is ${textIn(form, 'level')}.`
+  }
+  const remove = async () => {
+    const deleted = await post<number[]>('/v1/schema/delete', { ...ref, options: { version } })
+    goTo('schemas')
+    return `Version ${deleted.join(', ')} of ${subject} was deleted.`
+  }
+  return (
+    <>
+      <Ask
+        label="Compatibility…"
+        title={`Compatibility of ${subject}`}
+        verb="Save"
+        needs={['/v1/schema/compatibility', ref]}
+        act={change}
+      >
+        <Choice label="Level for new versions" name="level" options={levels} value={level} />
+      </Ask>
+      <Ask
+        label="Delete this version…"
+        title={`Delete version ${version} of ${subject}`}
+        verb="Delete the version"
+        needs={['/v1/schema/delete', ref]}
+        isDanger
+        act={remove}
+      >
+        <p>The subject no longer lists this version. Records that name its id can still be decoded.</p>
+      </Ask>
     </>
   )
 }

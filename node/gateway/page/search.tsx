@@ -1,13 +1,13 @@
 /** Browses and searches the records of a topic or of a log partition. The search terms are stored in the URL. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { Found, Range } from '../http/scan.ts'
 import { place, setQuery } from './address.ts'
 import { get } from './api.ts'
-import { isReadOnly } from './me.ts'
-import { Empty, Failure, NoMessages } from './parts.tsx'
+import { Empty, Failure, IfReadable } from './parts.tsx'
 import { type ListedRecord, Records } from './records.tsx'
-import { changes } from './state.ts'
-import { count, many, messageOf, when } from './text.ts'
+import { changes, useLoaded } from './state.ts'
+import { nameText } from './stored-name.ts'
+import { count, many, when } from './text.ts'
 
 const fields = ['from', 'key', 'header', 'text'] as const
 type Query = Record<(typeof fields)[number], string>
@@ -22,36 +22,37 @@ interface SearchProps {
   end: number
 }
 
+const pathOf = (source: SearchProps['source']) => ('log' in source ? '/v1/log/records' : '/v1/records')
+
 export function Search(props: SearchProps) {
-  return isReadOnly() ? <NoMessages /> : <Results {...props} />
+  return (
+    <IfReadable needs={[`GET ${pathOf(props.source)}`, props.source]}>
+      <Results {...props} />
+    </IfReadable>
+  )
+}
+
+/** The peer cuts long values in a list. This lets the record fetch the rest. */
+export function withWhole(source: SearchProps['source'], record: ListedRecord): ListedRecord {
+  const loadWhole = async () => {
+    const { records } = await get<Page>(pathOf(source), { ...source, offset: String(record.offset), whole: 'true' })
+    if (records[0]?.id !== record.id) throw new Error('The record has been removed.')
+    return records[0]
+  }
+  return { ...record, loadWhole }
 }
 
 function Results({ source, end }: SearchProps) {
-  const [path, name] = 'log' in source ? ['/v1/log/records', source.log] : ['/v1/records', source.topic]
+  const name = 'log' in source ? source.log : source.topic
   const query = Object.fromEntries(fields.map((name) => [name, place.value.query.get(name) ?? ''])) as Query
   const asked = JSON.stringify([source, query])
-  const changed = changes.value
-  const [found, setFound] = useState<Page>()
-  const [failure, setFailure] = useState('')
-  const [isBusy, setBusy] = useState(false)
-  const turn = useRef(0)
-
-  const look = async (before?: Page) => {
-    const ours = ++turn.current
-    setBusy(true)
-    try {
-      const more = await get<Page>(`${path}?${parametersOf(source, query, before?.next)}`)
-      if (ours !== turn.current) return
-      const earlier = before ?? { records: [], looked: 0 }
-      setFound({ ...more, records: [...earlier.records, ...more.records], looked: earlier.looked + more.looked })
-      setFailure('')
-    } catch (error) {
-      if (ours === turn.current) setFailure(messageOf(error))
-    }
-    if (ours === turn.current) setBusy(false)
+  const pageAfter = async (before?: Page): Promise<Page> => {
+    const more = await get<Page>(`${pathOf(source)}?${parametersOf(source, query, before?.next)}`)
+    const records = [...(before?.records ?? []), ...more.records.map((record) => withWhole(source, record))]
+    return { ...more, records, looked: (before?.looked ?? 0) + more.looked, endOffset: (before ?? more).endOffset }
   }
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `asked` covers all inputs of `look`
-  useEffect(() => void look(), [asked, changed])
+  const { value: found, failure, isBusy, reload } = useLoaded(asked, pageAfter)
+  const look = (before?: Page) => reload(() => pageAfter(before))
 
   const isNewest = query.from === ''
   const fresh = isNewest && found !== undefined ? end - found.endOffset : 0
@@ -68,7 +69,7 @@ function Results({ source, end }: SearchProps) {
         </p>
       )}
       {found !== undefined && found.records.length > 0 && (
-        <Records label={`Records of ${name}`} source={name} records={found.records} />
+        <Records label={`Records of ${nameText(name)}`} source={name} records={found.records} />
       )}
       {found === undefined ? (
         failure === '' && <Empty>Searching…</Empty>
@@ -96,6 +97,8 @@ function SearchForm({ query }: { query: Query }) {
     const form = new FormData(event.currentTarget as HTMLFormElement)
     const next = Object.fromEntries(fields.map((name) => [name, String(form.get(name) ?? '')]))
     setQuery({ ...next, from: start === 'newest' ? '' : start === 'oldest' ? '0' : next.from }, { isNew: true })
+    // The same search can have new results.
+    changes.value++
   }
   return (
     <search>

@@ -1,7 +1,7 @@
 /** The dialog that moves a group on a topic or a log to another position. */
 import { useEffect, useState } from 'preact/hooks'
 import type { ShownRecords } from '../http/search.ts'
-import { get } from './api.ts'
+import { get, post } from './api.ts'
 import { Ask } from './forms.tsx'
 import { allOf, many } from './text.ts'
 
@@ -12,20 +12,29 @@ interface SeekProps {
    * The topic that the group reads. If it is set, the dialog shows how many records will be delivered after the seek.
    */
   topic?: string
-  seek(to: string | { time: number }): Promise<unknown>
+  /** With the field `to`, this request moves the group. */
+  needs: readonly [path: string, body: object]
 }
 
-export function Seek({ name, lag, topic, seek }: SeekProps) {
+export function Seek({ name, lag, topic, needs }: SeekProps) {
   const [to, setTo] = useState('earliest')
   const [time, setTime] = useState('')
   const since = to === 'time' && time !== '' ? new Date(time).getTime() : undefined
   const act = async () => {
-    await seek(since === undefined ? to : { time: since })
+    const [path, body] = needs
+    await post(path, { ...body, to: since === undefined ? to : { time: since } })
     const position = to === 'time' ? time.replace('T', ' ') : `the ${to === 'latest' ? 'end' : 'beginning'}`
     return `The group ${name} continues from ${position}.`
   }
   return (
-    <Ask label="Seek…" title={`Move ${name} to another position`} verb="Move the group" isDanger act={act}>
+    <Ask
+      label="Seek…"
+      title={`Move ${name} to another position`}
+      verb="Move the group"
+      needs={needs}
+      isDanger
+      act={act}
+    >
       <label>
         Continue from
         <select value={to} onChange={(event) => setTo(event.currentTarget.value)}>
@@ -36,7 +45,7 @@ export function Seek({ name, lag, topic, seek }: SeekProps) {
       </label>
       {to === 'time' && (
         <label>
-          Time
+          Time in {Intl.DateTimeFormat().resolvedOptions().timeZone}
           <input
             type="datetime-local"
             step="1"
@@ -74,5 +83,10 @@ function Redelivered({ topic, since }: { topic: string | undefined; since: numbe
     found === undefined
       ? 'All records from that position'
       : `About ${many(found.endOffset - (found.records[0]?.offset ?? found.endOffset), 'record')}`
-  return <p>{records} will be delivered, including records that were already acknowledged.</p>
+  return (
+    <p>
+      {records} will be delivered, including records that were already acknowledged.
+      {since !== undefined && ' Earlier records are skipped, even unacknowledged ones.'}
+    </p>
+  )
 }

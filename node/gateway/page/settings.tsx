@@ -1,9 +1,14 @@
 /** The console page that shows the start-up options of this peer. */
+
 import type { PeerSettings, PeerStatus } from '../../base/types.ts'
+import { post } from './api.ts'
+import { Ask } from './forms.tsx'
+import { isAdministrator } from './me.ts'
 import { Fact, Loading, Title } from './parts.tsx'
 import { useStatus } from './state.ts'
 import { Table } from './table.tsx'
 import { bytes, duration, many, when } from './text.ts'
+import { download } from './value.tsx'
 
 export function Settings() {
   const status = useStatus()
@@ -11,7 +16,7 @@ export function Settings() {
   const limits = status.troubles.filter((event) => event.type === 'limit-reached')
   return (
     <>
-      <Title text="Settings" />
+      <Title text="Settings">{isAdministrator() && <Export />}</Title>
       <dl>
         <Fact name="Name">{status.name ?? '–'}</Fact>
         <Fact name="Id">{status.id}</Fact>
@@ -53,6 +58,20 @@ export function Settings() {
         </>
       )}
     </>
+  )
+}
+
+function Export() {
+  const save = async () => {
+    download('definitions.json', JSON.stringify(await post('/v1/definitions/export'), null, 2))
+    return 'The definitions were exported.'
+  }
+  return (
+    <Ask label="Export the definitions…" title="Export the definitions" verb="Export" needs act={save}>
+      <p>
+        The file describes all objects, but has no messages. <code>grapevine apply</code> reads it.
+      </p>
+    </Ask>
   )
 }
 

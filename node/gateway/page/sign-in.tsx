@@ -25,6 +25,7 @@ export function SignIn({ why }: { why: string }) {
           Sign in
         </button>
       </form>
+      <p>An access token can take the place of the password.</p>
       <p>
         Without a user, run <code>grapevine open</code> on the machine of the peer. The command opens the web console
         with a sign-in link that works once.

@@ -8,6 +8,12 @@ export function splitName(stored: string): { namespace: string; name: string } {
   return { namespace: unescaped(namespace), name: unescaped(name) }
 }
 
+/** Returns the name as people know it, such as `orders (shop)`. */
+export function nameText(stored: string): string {
+  const { namespace, name } = splitName(stored)
+  return namespace === '/' ? name : `${name} (${namespace})`
+}
+
 export function isSameNamespace(one: string, other: string): boolean {
   return splitName(one).namespace === splitName(other).namespace
 }

@@ -1,9 +1,10 @@
 /** The table that all views use. On a narrow screen, the stylesheet turns each row into a block. */
 import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import { place, setQuery } from './address.ts'
 import { count } from './text.ts'
 
-/** The maximum number of rows shown. If there are more rows, a note below the table says so. */
+/** The rows shown at first. A button below the table shows as many more. */
 const rowsMax = 200
 
 export interface Column<T> {
@@ -30,16 +31,20 @@ interface TableProps<T> {
   textOf?: ((row: T) => string) | undefined
   /** Returns the content to show below a row. */
   details?(row: T): ComponentChildren
+  /** Set if the caller loads the rows page by page. */
+  showsAll?: boolean
 }
 
-export function Table<T>({ label, rows, keyOf, columns, isMain = false, textOf, details }: TableProps<T>) {
+export function Table<T>({ label, rows, keyOf, columns, isMain = false, textOf, details, showsAll }: TableProps<T>) {
+  const [pages, setPages] = useState(1)
+  const limit = showsAll ? rows.length : pages * rowsMax
   const { query } = place.value
   const [, flipped, sorted] = /^(-?)(.*)$/.exec((isMain && query.get('sort')) || '') ?? []
   const by = columns.find(({ head }) => head === sorted)?.by
   const wanted = textOf === undefined ? rows : rows.filter((row) => isSearchedFor(textOf(row)))
   const shown = by === undefined ? wanted : [...wanted].sort((a, b) => compare(by(a), by(b)) * (flipped ? -1 : 1))
-  const isNumber = (column: Column<T>) =>
-    column.by !== undefined && rows.every((row) => typeof column.by?.(row) !== 'string')
+  const numeric = columns.filter((column) => column.by && rows.every((row) => typeof column.by?.(row) !== 'string'))
+  const isNumber = (column: Column<T>) => numeric.includes(column)
   return (
     <>
       {textOf !== undefined && (
@@ -79,7 +84,7 @@ export function Table<T>({ label, rows, keyOf, columns, isMain = false, textOf, 
           </tr>
         </thead>
         <tbody>
-          {shown.slice(0, rowsMax).map((row) => {
+          {shown.slice(0, limit).map((row) => {
             const below = details?.(row)
             return [
               <tr key={keyOf(row)}>
@@ -107,9 +112,12 @@ export function Table<T>({ label, rows, keyOf, columns, isMain = false, textOf, 
         </tbody>
       </table>
       {shown.length === 0 && rows.length > 0 && <p class="soft">Nothing matches the search.</p>}
-      {shown.length > rowsMax && (
+      {shown.length > limit && (
         <p class="soft">
-          Showing {rowsMax} of {count(shown.length)}.{textOf !== undefined && ' Use the search to find the others.'}
+          Showing {count(limit)} of {count(shown.length)}.{' '}
+          <button type="button" onClick={() => setPages(pages + 1)}>
+            Show more
+          </button>
         </p>
       )}
     </>

@@ -77,3 +77,28 @@ export function ms(value: number | undefined): string {
   if (value !== undefined && value < 1) return '< 1 ms'
   return value === undefined ? '–' : `${value < 10 ? value.toFixed(1) : Math.round(value)} ms`
 }
+
+export function cut(text: string, chars: number): string {
+  return text.length > chars ? `${text.slice(0, chars)}…` : text
+}
+
+/** Indents JSON without parsing its numbers, which would round them. Returns undefined for other text. */
+export function indented(text: string): string | undefined {
+  try {
+    JSON.parse(text)
+  } catch {
+    // The text is not JSON.
+    return undefined
+  }
+  let depth = 0
+  const newLine = (step: number) => {
+    depth += step
+    return `\n${'  '.repeat(Math.min(depth, 40))}`
+  }
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g, (token) => {
+    if (token === '{' || token === '[') return token + newLine(1)
+    if (token === '}' || token === ']') return newLine(-1) + token
+    if (token === ',') return token + newLine(0)
+    return token === ':' ? ': ' : token.trim()
+  })
+}

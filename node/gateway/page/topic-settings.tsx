@@ -1,36 +1,51 @@
 /** Changes the settings of topics and logs, and deletes topics, queues and logs. */
-import { useEffect, useState } from 'preact/hooks'
 import type { TopicChange, TopicSettings } from '../../base/types.ts'
 import { goTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, NumberField, numberIn, SettingsForm } from './forms.tsx'
 import { Failure, Loading } from './parts.tsx'
-import { allOf, messageOf } from './text.ts'
+import { useLoaded } from './state.ts'
+import { nameText } from './stored-name.ts'
+import { allOf, bytes, exactDuration, many } from './text.ts'
 
 const day = 86_400_000
 const MiB = 1_048_576
+const paths = {
+  topic: { read: '/v1/topic/settings', change: '/v1/topic/configure' },
+  log: { read: '/v1/log/settings', change: '/v1/log/configure' },
+}
 
 export function Settings({ kind, name }: { kind: 'topic' | 'log'; name: string }) {
-  const [settings, setSettings] = useState<TopicSettings>()
-  const [failure, setFailure] = useState('')
-  useEffect(() => {
-    post<TopicSettings>(`/v1/${kind}/settings`, { [kind]: name }).then(setSettings, (error) =>
-      setFailure(messageOf(error)),
-    )
-  }, [kind, name])
+  const ref = { [kind]: name }
+  const { value: settings, failure } = useLoaded(name, () => post<TopicSettings>(paths[kind].read, ref))
   const save = async (form: FormData) => {
     const { retention, keep } = topicChangeIn(form)
-    const change = kind === 'log' ? { retention } : { retention, keep }
-    setSettings(await post<TopicSettings>(`/v1/${kind}/configure`, { [kind]: name, settings: change }))
-    return `The settings of ${name} were changed on all peers.`
+    await post(paths[kind].change, { ...ref, settings: kind === 'log' ? { retention } : { retention, keep } })
+    return `The settings of ${nameText(name)} were changed on all peers.`
   }
   if (settings === undefined) return failure === '' ? <Loading /> : <Failure text={failure} />
+  const lossOf = (form: FormData) => lossBy(settings.retention, topicChangeIn(form).retention ?? {})
   return (
-    <SettingsForm act={save}>
+    <SettingsForm needs={[paths[kind].change, ref]} act={save} lossOf={lossOf}>
       {kind === 'log' ? <RetentionFields {...settings.retention} /> : <TopicFields settings={settings} />}
       {settings.compact && <p class="soft wide">Compaction is on: the newest record of each key is retained.</p>}
     </SettingsForm>
   )
+}
+
+function lossBy(before: TopicSettings['retention'], after: NonNullable<TopicChange['retention']>): string | undefined {
+  const texts = {
+    maxAgeMs: (ms: number) => `are older than ${exactDuration(ms)}`,
+    maxBytes: (size: number) => `are not among the newest ${bytes(size)}`,
+    maxRecords: (records: number) => `are not among the newest ${many(records, 'record')}`,
+  }
+  const removed = (Object.keys(texts) as (keyof typeof texts)[]).flatMap((name) => {
+    const limit = after[name] ?? Number.POSITIVE_INFINITY
+    return limit < (before[name] ?? Number.POSITIVE_INFINITY) ? texts[name](limit) : []
+  })
+  return removed.length === 0
+    ? undefined
+    : `Records will be removed if they ${removed.join(', or ')}, even unread ones.`
 }
 
 export function TopicFields({ settings }: { settings?: TopicSettings }) {
@@ -43,7 +58,7 @@ export function TopicFields({ settings }: { settings?: TopicSettings }) {
         value={settings?.keep}
         min={1}
         max={16}
-        empty="--keep of each peer"
+        empty="each peer's own"
       />
     </>
   )
@@ -83,15 +98,25 @@ const alsoDeleted = {
   log: 'Its groups are deleted too.',
 }
 
+const deletions = { topic: '/v1/topic/delete', queue: '/v1/queue/delete', log: '/v1/log/delete' }
+
 export function Delete({ name, kind, records }: DeleteProps) {
   const all = allOf(records, kind === 'queue' ? 'message' : 'record')
+  const needs = [deletions[kind], { [kind]: name }] as const
   const remove = async () => {
-    await post(`/v1/${kind}/delete`, { [kind]: name })
+    await post(...needs)
     goTo(`${kind}s`)
-    return `The ${kind} ${name} was deleted, with ${all}.`
+    return `The ${kind} ${nameText(name)} was deleted.`
   }
   return (
-    <Ask label={`Delete this ${kind}…`} title={`Delete ${name}`} verb={`Delete ${all}`} isDanger act={remove}>
+    <Ask
+      label={`Delete this ${kind}…`}
+      title={`Delete ${nameText(name)}`}
+      verb={`Delete ${all}`}
+      needs={needs}
+      isDanger
+      act={remove}
+    >
       <p>
         This permanently deletes the {kind} and {all} on all peers. {alsoDeleted[kind]}
       </p>

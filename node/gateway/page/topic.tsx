@@ -1,4 +1,5 @@
 /** The console page for one topic. It shows the topic's records, groups, subscriptions and settings. */
+
 import type { SubscriptionSummary } from '../http/broker.ts'
 import { place } from './address.ts'
 import { post } from './api.ts'
@@ -6,11 +7,12 @@ import { Chart, useHistory } from './chart.tsx'
 import { useMembers } from './cluster.ts'
 import { Ask } from './forms.tsx'
 import { GroupTable, NewGroup, topicGroupRow } from './groups.tsx'
-import { commaList, Empty, Fact, Loading, Named, NamedTitle, Peer, Tabs } from './parts.tsx'
+import { commaList, Empty, Fact, Loading, Named, NamedTitle, ownerOf, Peer, Tabs } from './parts.tsx'
 import { Search } from './search.tsx'
-import { useGroups, usePolled, useQueue } from './state.ts'
+import { useGroups, useLinks, usePolled, useQueue } from './state.ts'
+import { nameText } from './stored-name.ts'
 import { Table } from './table.tsx'
-import { bytes, count, rate } from './text.ts'
+import { allOf, bytes, count, rate } from './text.ts'
 import { Delete, Settings } from './topic-settings.tsx'
 import { Publish, useTopics } from './topics.tsx'
 
@@ -59,7 +61,7 @@ export function Topic({ name }: { name: string }) {
         <Settings kind="topic" name={name} />
       ) : (
         <>
-          <Publish name={name} />
+          {topic !== undefined && <Publish name={name} />}
           <Search source={{ topic: name }} end={topic?.endOffset ?? 0} />
         </>
       )}
@@ -81,6 +83,7 @@ function Replicas({ name }: { name: string }) {
 function Readers({ name }: { name: string }) {
   const groups = useGroups(name)
   const subscriptions = usePolled<SubscriptionSummary[]>(`/v1/subscriptions?topic=${encodeURIComponent(name)}`, 5_000)
+  const links = useLinks()
   if (groups === undefined || subscriptions === undefined) return <Loading />
   const remove = async (subscription: string) => {
     await post('/v1/subscription/delete', { topic: name, name: subscription })
@@ -94,10 +97,10 @@ function Readers({ name }: { name: string }) {
       {groups.length + subscriptions.length === 0 && (
         <Empty>No group and no named subscription reads this topic.</Empty>
       )}
-      {groups.length > 0 && <GroupTable label={`Groups of ${name}`} groups={groups.map(topicGroupRow)} />}
+      {groups.length > 0 && <GroupTable label={`Groups of ${nameText(name)}`} groups={groups.map(topicGroupRow)} />}
       {subscriptions.length > 0 && (
         <Table
-          label={`Subscriptions of ${name}`}
+          label={`Subscriptions of ${nameText(name)}`}
           rows={subscriptions}
           keyOf={(each) => each.name}
           columns={[
@@ -105,11 +108,22 @@ function Readers({ name }: { name: string }) {
             { head: 'Lag', by: ({ lag }) => lag },
             {
               head: '',
-              cell: (each) => (
-                <Ask label="Delete…" title={`Delete ${each.name}`} verb="Delete" isDanger act={() => remove(each.name)}>
-                  <p>This deletes the position of the subscription on all peers. The records remain in the topic.</p>
-                </Ask>
-              ),
+              cell: (each) =>
+                ownerOf(each.name, links) ?? (
+                  <Ask
+                    label="Delete…"
+                    title={`Delete ${each.name}`}
+                    verb="Delete"
+                    needs={['/v1/subscription/delete', { topic: name }]}
+                    isDanger
+                    act={() => remove(each.name)}
+                  >
+                    <p>
+                      This deletes the position of the subscription on all peers. It has{' '}
+                      {allOf(each.lag, 'unread record')}. The records remain in the topic.
+                    </p>
+                  </Ask>
+                ),
             },
           ]}
         />

@@ -2,17 +2,17 @@ import type { Receipt, TopicStatus } from '../../base/types.ts'
 import { goTo, place, setQuery } from './address.ts'
 import { post } from './api.ts'
 import { Compose, type Content, confirmedBy } from './compose.tsx'
-import { Ask, NameField, newNameIn, textIn } from './forms.tsx'
+import { Ask, NameField, newStoredNameIn, textIn, useOwnNamespaces } from './forms.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
 import { useGroups, useInventory, useLogs, usePolled } from './state.ts'
-import { searchText } from './stored-name.ts'
+import { nameText, searchText } from './stored-name.ts'
 import { type Column, Table } from './table.tsx'
 import { bytes, count, many, rate } from './text.ts'
 import { TopicFields, topicChangeIn } from './topic-settings.tsx'
 
 export interface TopicRow extends TopicStatus {
-  /** Records per second since the previous poll. */
-  rate: number
+  /** Records per second since the previous poll. Undefined at the first. */
+  rate: number | undefined
   askedAt: number
 }
 
@@ -24,7 +24,7 @@ function withRates(now: TopicRow[], before: TopicRow[] = []): TopicRow[] {
   return now.map((topic) => {
     const last = earlier.get(topic.name)
     const came = last === undefined ? 0 : Math.max(0, topic.endOffset - last.endOffset)
-    return { ...topic, askedAt, rate: last === undefined ? 0 : (came * 1_000) / (askedAt - last.askedAt) }
+    return { ...topic, askedAt, rate: last === undefined ? undefined : (came * 1_000) / (askedAt - last.askedAt) }
   })
 }
 
@@ -55,9 +55,8 @@ export function Topics() {
       <Title text="Topics">
         <NewTopic existing={all} />
       </Title>
-      <Publish />
       {topics === undefined && <Loading />}
-      {topics?.length === 0 && <Empty>There are no topics yet. Publishing a record creates its topic.</Empty>}
+      {topics?.length === 0 && <Empty>There are no topics yet.</Empty>}
       {topics !== undefined && topics.length > 0 && (
         <Table isMain label="Topics" rows={topics} keyOf={({ name }) => name} textOf={searchText} columns={columns} />
       )}
@@ -76,7 +75,11 @@ export function Topics() {
 
 const columns: Column<TopicRow>[] = [
   { head: 'Topic', by: ({ name }) => name, cell: ({ name }) => <Named view="topics" name={name} /> },
-  { head: 'Published/s', by: (topic) => topic.rate, cell: (topic) => (topic.held === 'none' ? '–' : rate(topic.rate)) },
+  {
+    head: 'Published/s',
+    by: (topic) => topic.rate,
+    cell: (topic) => (topic.held === 'none' || topic.rate === undefined ? '–' : rate(topic.rate)),
+  },
   {
     head: 'Records',
     by: ({ records }) => records,
@@ -91,35 +94,29 @@ const columns: Column<TopicRow>[] = [
 ]
 
 function NewTopic({ existing }: { existing: TopicRow[] | undefined }) {
+  const namespaces = useOwnNamespaces()
+  const queues = useInventory()?.queues.map(({ storedName }) => ({ name: storedName }))
   const create = async (form: FormData) => {
-    const topic = newNameIn(form, existing)
+    const topic = await newStoredNameIn(form, existing && queues && [...existing, ...queues])
     await post('/v1/topic/configure', { topic, settings: topicChangeIn(form) })
     goTo('topics', topic)
-    return `The topic ${topic} was created.`
+    return `The topic ${nameText(topic)} was created.`
   }
   return (
-    <Ask label="New topic…" title="New topic" verb="Create" act={create}>
-      <NameField />
+    <Ask label="New topic…" title="New topic" verb="Create" needs={namespaces.length > 0} act={create}>
+      <NameField namespaces={namespaces} />
       <TopicFields />
     </Ask>
   )
 }
 
-/** The form that publishes a record to the topic `name`. If `name` is omitted, the form has a field for the topic. */
-export function Publish({ name }: { name?: string }) {
+export function Publish({ name: topic }: { name: string }) {
   const send = async (content: Content, form: FormData) => {
-    const topic = name ?? textIn(form, 'topic')
     const { copies } = await post<Receipt>('/v1/records', { topic, ...content, key: textIn(form, 'key') || undefined })
-    if (name === undefined) goTo('topics', topic)
-    return `The record was published to ${topic}. ${confirmedBy(copies)}`
+    return `The record was published to ${nameText(topic)}. ${confirmedBy(copies)}`
   }
   return (
-    <Compose verb="Publish" noun="record" send={send}>
-      {name === undefined && (
-        <label>
-          Topic <input name="topic" required />
-        </label>
-      )}
+    <Compose verb="Publish" noun="record" needs={['/v1/records', { topic }]} send={send}>
       <label>
         Key <input name="key" />
       </label>

@@ -1,9 +1,10 @@
 /** The web console's page for one user. An administrator manages the user's password, role and permissions here. */
+
 import type { UserSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
-import { Ask, textIn } from './forms.tsx'
-import { useNamespaces } from './namespaces.tsx'
+import { Ask, Choice, textIn, useNamespaces } from './forms.tsx'
+import { isAdministrator } from './me.ts'
 import { Empty, Fact, Loading, Title } from './parts.tsx'
 import { type Grant, PermissionFields, Permissions, setPermissions } from './permissions.tsx'
 import { loginOf, roleOf, SqsCheck, useUsers } from './users.tsx'
@@ -17,7 +18,7 @@ export function User({ name }: { name: string }) {
         {user !== undefined && (
           <>
             <Password {...user} />
-            <Administrator {...user} />
+            <Role {...user} />
             <Delete {...user} />
           </>
         )}
@@ -33,7 +34,7 @@ export function User({ name }: { name: string }) {
           <h2>Permissions</h2>
           {user.rights.length === 0 && <Empty>This user has no permissions, and so cannot use any namespace.</Empty>}
           <Permissions by="namespace" grants={user.rights.map((rights): Grant => ({ ...rights, user: name }))} />
-          <AddPermissions {...user} />
+          {!user.readOnly && <AddPermissions {...user} />}
         </>
       )}
     </>
@@ -44,7 +45,14 @@ function AddPermissions({ name, rights }: UserSummary) {
   const free = (useNamespaces() ?? []).filter((each) => !rights.some(({ namespace }) => namespace === each.name))
   const add = (form: FormData) => setPermissions(name, textIn(form, 'namespace'), form)
   return (
-    <Ask label="Add permissions…" title={`Permissions of ${name}`} verb="Save" isDisabled={free.length === 0} act={add}>
+    <Ask
+      needs={isAdministrator()}
+      label="Add permissions…"
+      title={`Permissions of ${name}`}
+      verb="Save"
+      isDisabled={free.length === 0}
+      act={add}
+    >
       <label>
         Namespace
         <select name="namespace">
@@ -66,7 +74,7 @@ function Password({ name, sqs }: UserSummary) {
     return `The password of ${name} was changed.`
   }
   return (
-    <Ask label="Change the password…" title={`Password of ${name}`} verb="Save" act={change}>
+    <Ask needs={isAdministrator()} label="Change the password…" title={`Password of ${name}`} verb="Save" act={change}>
       <label>
         New password <input name="password" type="password" required autocomplete="new-password" />
       </label>
@@ -76,15 +84,22 @@ function Password({ name, sqs }: UserSummary) {
   )
 }
 
-function Administrator({ name, administrator }: UserSummary) {
-  const verb = administrator ? 'Revoke administrator' : 'Make administrator'
-  const change = async () => {
-    await post('/v1/users/set-administrator', { name, administrator: !administrator })
-    return `${name} is ${administrator ? 'no longer' : 'now'} an administrator.`
+const roles = [
+  ['none', 'None: only its permissions apply'],
+  ['read-only', 'Read-only: sees the state of the cluster, but no messages'],
+  ['administrator', 'Administrator: manages all namespaces and users'],
+] as const
+
+function Role(user: UserSummary) {
+  const { name } = user
+  const change = async (form: FormData) => {
+    const role = textIn(form, 'role')
+    await post('/v1/users/set-role', { name, role })
+    return `The role of ${name} is now: ${role}.`
   }
   return (
-    <Ask label={`${verb}…`} title={`${verb}: ${name}`} verb={verb} isDanger act={change}>
-      <p>An administrator manages all namespaces and users, here and through the admin APIs.</p>
+    <Ask label="Change the role…" title={`Role of ${name}`} verb="Save" needs={isAdministrator()} act={change}>
+      <Choice label="Role" name="role" options={roles} value={roleOf(user)} />
     </Ask>
   )
 }
@@ -96,7 +111,14 @@ function Delete({ name }: UserSummary) {
     return `The user ${name} was deleted.`
   }
   return (
-    <Ask label="Delete this user…" title={`Delete ${name}`} verb="Delete the user" isDanger act={remove}>
+    <Ask
+      needs={isAdministrator()}
+      label="Delete this user…"
+      title={`Delete ${name}`}
+      verb="Delete the user"
+      isDanger
+      act={remove}
+    >
       <p>This deletes the user and its permissions, and closes its connections on all peers.</p>
     </Ask>
   )

@@ -1,8 +1,10 @@
 /** Lists the user accounts that clients log in with. */
+
 import type { UserSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, Check, newNameIn, textIn } from './forms.tsx'
+import { isAdministrator } from './me.ts'
 import { commaList, Empty, Loading, Title } from './parts.tsx'
 import { usePolled } from './state.ts'
 import { Table } from './table.tsx'
@@ -53,7 +55,7 @@ export function roleOf({ administrator, readOnly }: UserSummary): string {
 }
 
 export function loginOf({ hasPassword, sqs }: UserSummary): string {
-  return hasPassword ? `a password (${sqs ? 'AMQP and SQS' : 'AMQP'})` : 'a client certificate (AMQP)'
+  return hasPassword ? `a password${sqs ? ', also for SQS' : ''}` : 'a client certificate'
 }
 
 export function SqsCheck({ isOn }: { isOn?: boolean }) {
@@ -74,7 +76,7 @@ function Create({ existing }: { existing: UserSummary[] | undefined }) {
     return `The user ${name} was created, without permissions.`
   }
   return (
-    <Ask label="New user…" title="New user" verb="Create" act={create}>
+    <Ask needs={isAdministrator()} label="New user…" title="New user" verb="Create" act={create}>
       {existing?.length === 0 && (
         <p class="bad">
           Once the cluster has had a user, every new client connection must log in. This cannot be undone.

@@ -30,6 +30,11 @@ const stubs: Readonly<Record<string, string>> = {
   'bezier-js': 'export const Bezier = undefined',
   'd3-scale': 'export const scaleOrdinal = () => undefined',
   'd3-scale-chromatic': 'export const schemePaired = undefined',
+  // It gets only colours such as `#01a2ff`, by which force-graph finds the node under the pointer.
+  tinycolor2: `export default (hex) => {
+    const [r, g, b] = hex.match(/\\w\\w/g).map((part) => parseInt(part, 16))
+    return { toRgb: () => ({ r, g, b }) }
+  }`,
 }
 
 function withoutUnusedLibraries(): Plugin {

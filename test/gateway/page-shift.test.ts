@@ -1,0 +1,199 @@
+/** What an operator needs in a night shift, and the slips that the console must survive. */
+import { connectAsync } from 'mqtt'
+import * as assert from 'uvu/assert'
+import { startGateway } from '../../node/index.ts'
+import { serveMqtt } from '../../node/mqtt.ts'
+import { barriers, startBrowser, visit } from '../helper/browser.ts'
+import { acquainted, addressesOf, peerOf } from '../helper/mesh.ts'
+import { createQueue } from '../helper/queue.ts'
+import { until } from '../helper/until.ts'
+import { ask, browserSuite, button, looks, open, rowOf, said, signIn, wide } from './console.ts'
+
+const test = browserSuite('gateway/page')
+const everything = { configure: '.*', write: '.*', read: '.*' }
+
+async function alone(tools) {
+  const peer = await peerOf(tools.use)
+  return { peer, ...(await open(tools, looks[0], [peer])) }
+}
+
+test('a queue is paused, and a slip loses none of its messages', async (tools) => {
+  const { peer, page, go } = await alone(tools)
+  const queue = peer.queue('my-jobs')
+  for (let n = 0; n < 30; n++) await queue.send(n)
+  await peer.queue('small').configure({ maxLength: 10 })
+  await peer.topic('orders').publish(1)
+  await go('queues')
+  await rowOf(page, 'Queues', 'small').waitFor()
+  await button(page, 'New queue…').click()
+  await page.getByLabel('Name').fill(' orders ')
+  await button(page, 'Create').click()
+  await page
+    .getByRole('alert')
+    .getByText(/exists already/)
+    .waitFor()
+  await button(page, 'Cancel').click()
+
+  await go('queues/my-jobs')
+  await ask(page, 'Pause…', 'Pause')
+  await page.getByText('This queue is paused').waitFor()
+  assert.is((await queue.configure()).paused, true)
+  await ask(page, 'Resume…', 'Resume')
+  await ask(page, 'Move…', 'Move 30 messages', { 'Destination queue': 'small' })
+  await said(page, '10 messages moved to small. The others remain, because the destination is full.')
+
+  await page.route('**/v1/queue/browse', (route) => route.abort(), { times: 1 })
+  await button(page, 'Refresh').click()
+  await page.getByRole('alert').getByText('the peer does not respond').waitFor()
+  await button(page, 'Refresh').click()
+  await page.getByRole('alert').waitFor({ state: 'detached' })
+
+  await page.getByRole('link', { name: 'Settings', exact: true }).click()
+  await page.getByLabel('Maximum length').fill('5')
+  await button(page, 'Save').click()
+  await page.getByText('The oldest 15 messages will be dropped.').waitFor()
+  assert.equal([(await queue.stats()).ready, (await peer.queue('small').stats()).ready], [20, 10])
+})
+
+test('a search is fresh and counts each record once, and a malformed id is named', async (tools) => {
+  const { peer, page, go } = await alone(tools)
+  await peer.topic('orders').publishMany(Array.from({ length: 130 }, (_, n) => ({ value: `hit ${n}` })))
+  await go('topics/orders?text=hit')
+  await page.getByText('50 found in 50 records').waitFor()
+  await button(page, 'Search further').click()
+  await page.getByText('100 found in 100 records').waitFor()
+  await go('topics/orders?text=late')
+  await page.getByText('0 found in 130 records').waitFor()
+  await peer.topic('orders').publish('late')
+  await button(page, 'Search').click()
+  await page.getByText('1 found in 131 records').waitFor()
+  await go('records/nonsense')
+  await page.getByText('This could not be loaded.').waitFor()
+})
+
+test('jobs are found, retried and cancelled, and dead letters return from behind an exchange', async (tools) => {
+  const { peer, page, go, wrong } = await alone(tools)
+  const queue = peer.queue('mail', { keepResultsMs: 600_000 })
+  for (const jobId of ['first', 'second']) await queue.send(1, { jobId })
+  await (await queue.receive({ waitMs: 20_000 }))[0].reject({ reason: 'no such address' })
+  await until(async () => (await queue.stats()).dead === 1)
+  await go('queues/mail/jobs?state=failed')
+  await rowOf(page, 'Jobs', /first.*no such address/).waitFor()
+  await ask(page, 'Retry…', 'Retry the job')
+  await said(page, 'The job first is waiting again.')
+  await go('queues/mail/jobs?job=second')
+  await rowOf(page, 'Jobs', 'second').waitFor()
+  await ask(page, 'Cancel…', 'Cancel the job')
+  await rowOf(page, 'Jobs', 'cancelled').waitFor()
+
+  await peer.exchange('graves', { type: 'fanout' })
+  await peer.queue('grave').bind('graves')
+  const bills = peer.queue('bills')
+  await bills.configure({ deadLetterExchange: 'graves' })
+  for (const value of ['keep', 'return']) {
+    await bills.send(value)
+    await (await bills.receive({ waitMs: 20_000 }))[0].reject()
+  }
+  await until(async () => (await peer.queue('grave').stats()).ready === 2)
+  await go('dead-letters')
+  await rowOf(page, 'Dead letters', '2 from bills: rejected by a consumer').getByRole('link', { name: 'grave' }).click()
+  await rowOf(page, 'Messages of grave', /bills.*rejected.*return/)
+    .getByRole('checkbox')
+    .check()
+  await ask(page, 'Redrive the chosen…', 'Redrive 1 dead letter')
+  assert.equal(
+    (await bills.browse()).map(({ value }) => value),
+    ['return'],
+  )
+  assert.equal(wrong, [])
+})
+
+test('a link is created, changed and locked out, and one field finds a client', async (tools) => {
+  const { use, dir } = tools
+  const hub = await peerOf(use, { data: dir(), linkListen: ['/ip4/127.0.0.1/tcp/0'] })
+  const { page, go, wrong } = await open(tools, looks[1], [hub])
+  await go('links')
+  await page.getByText('This cluster has no links').waitFor()
+  await ask(page, 'New link…', 'Create', { Name: 'shop', 'Flows to the site': 'subject:a/#' })
+  await peerOf(use, { data: dir(), link: [await page.locator('pre').textContent()] })
+  await page.getByText(/^connected/).waitFor()
+  assert.equal(await barriers(page), [])
+  await ask(page, 'Change the flows…', 'Save', { 'Flows to the hub': 'queue:orders' })
+  await rowOf(page, 'Flows', 'queue:orders').waitFor()
+  await go('subjects')
+  await rowOf(page, 'Sessions', 'link/shop').getByRole('link', { name: 'Belongs to the link shop' }).click()
+  await ask(page, 'Delete this link…', 'Delete the link')
+  assert.equal(await hub.links.list(), [])
+  await go('events')
+  await page.getByText('The link shop is connected.').waitFor()
+
+  const mqtt = use(await serveMqtt({ peer: hub, listen: '127.0.0.1:0' }))
+  const sensor = await connectAsync(mqtt.endpoint, { clientId: 'fridge-7', reconnectPeriod: 0 })
+  use(() => sensor.endAsync(true))
+  await page.getByLabel('Find anything').fill('FRIDGE')
+  await page.keyboard.press('Enter')
+  await rowOf(page, 'Results', /MQTT.* client/)
+    .getByRole('link')
+    .click()
+  await rowOf(page, 'Connections', 'fridge-7').waitFor()
+  await ask(page, 'Close…', 'Close the connection')
+  await until(() => !sensor.connected)
+  assert.equal(wrong, [])
+})
+
+test('an open tab follows a change of role, and says why its session has ended', async ({ use }) => {
+  const peer = await peerOf(use)
+  await peer.users.add('ann', { password: 'ann', administrator: true })
+  await peer.users.setRights('ann', 'shop', everything)
+  await createQueue(peer.namespace('shop').queue('my queue'))
+  const { address } = use(await startGateway({ peer }))
+  const page = await visit(await startBrowser(use), `http://${address}/#/namespaces/shop`, [], { viewport: wide })
+  await signIn(page, 'ann')
+  await page.getByRole('link', { name: 'users' }).waitFor()
+  await peer.users.setAdministrator('ann', false)
+  await page.getByRole('link', { name: 'users' }).waitFor({ state: 'detached' })
+  await rowOf(page, 'Permissions', 'ann').waitFor()
+  await page.getByRole('link', { name: 'my queue' }).click()
+  await button(page, 'Delete this queue…').click()
+  assert.not.match(await page.locator('body').innerText(), 'vhost-')
+
+  const other = await page.context().newPage()
+  await other.goto(`http://${address}`)
+  await button(other, 'Sign out ann').click()
+  await page.getByText(/This session has ended: .*signed out/).waitFor()
+})
+
+test('an administrator signs in to a cluster without a majority, and is led through its repair', async ({
+  use,
+  dir,
+}) => {
+  const server = { production: true, mesh: 'repair' }
+  const first = await peerOf(use, { ...server, name: 'berlin', data: dir() })
+  const join = await addressesOf(first)
+  const lost = [
+    await peerOf(use, { ...server, name: 'oslo', data: dir(), join }),
+    await peerOf(use, { ...server, name: 'rome', data: dir(), join }),
+  ]
+  await acquainted([first, ...lost])
+  await first.users.add('boss', { password: 'boss', administrator: true })
+  await first.log('orders').create()
+  await first.log('orders').append(1)
+  const { address } = use(await startGateway({ peer: first }))
+  await Promise.all(lost.map((peer) => peer.close()))
+  const page = await visit(await startBrowser(use), `http://${address}`, [], { viewport: wide })
+  page.setDefaultTimeout(60_000)
+  await signIn(page, 'boss')
+  await page.getByRole('alert').getByText('cannot reach a majority').waitFor()
+  const repair = page.getByRole('region', { name: 'Repair' })
+  for (const name of ['oslo', 'rome']) {
+    await page.evaluate(() => location.assign('#/overview'))
+    await repair.locator('.bar', { hasText: name }).getByRole('button').click()
+    await page.getByLabel('Force the removal').check()
+    await button(page, 'Remove the peer').click()
+    await page.getByRole('heading', { name: 'Peers', level: 1 }).waitFor()
+  }
+  await until(async () => (await first.peers()).length === 1, 60_000, 'the removals')
+  await page.getByRole('alert').waitFor({ state: 'detached' })
+})
+
+test.run()
