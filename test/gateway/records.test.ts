@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { limits } from '../../node/base/limits.ts'
 import type { Receipt } from '../../node/base/types.ts'
@@ -101,6 +102,27 @@ test('a topic is searched from its end, and each answer says how far it came', a
   assert.is(rare.lookedTo, (await look('before=1')).records[0]?.time)
   assert.equal(offsets(await look('text=%7B%22i%22%3A123%7D')), [123])
   assert.equal(offsets(await look('text=nowhere')), [])
+})
+
+test('a busy peer does not take a slow read for the end of the records', async ({ use, dir }) => {
+  const peer = await peerOf(use, { data: dir() })
+  await peer.topic('orders').publish(1)
+  const { address, token } = use(await startGateway({ peer }))
+  const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, limits.apiIdleMs + 50)
+  const { batches } = Object.getPrototypeOf(use(peer.topic('orders').subscribe()))
+  const topic = peer.topic.bind(peer)
+  peer.topic = (...named) => {
+    const own = topic(...named)
+    const subscribe = own.subscribe.bind(own)
+    const slow = async function* () {
+      for (let turn = 0; turn < 3; turn++) await setImmediate().then(stall)
+      yield* batches.call(this)
+    }
+    return Object.assign(own, { subscribe: (options) => Object.assign(subscribe(options), { batches: slow }) })
+  }
+  const headers = { authorization: `Bearer ${token}` }
+  const response = await fetch(`http://${address}/v1/records?topic=orders&order=newest`, { headers })
+  assert.is((await response.json()).records.length, 1)
 })
 
 test.run()

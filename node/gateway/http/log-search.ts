@@ -6,6 +6,7 @@ import type { LogPlace, LogRecord, StartPosition } from '../../base/types.ts'
 import type { ScanQuery } from './api/topic.ts'
 import type { BrokerLog } from './broker.ts'
 import { type Decode, type Found, type Range, type ShownValue, scan, type Visit, withRange } from './scan.ts'
+import { Silence } from './silence.ts'
 
 export interface ShownLogRecord extends LogRecord<string>, ShownValue {
   /** `partition/offset`. */
@@ -73,17 +74,17 @@ async function read(
   decode: Decode,
 ): Promise<void> {
   const stop = new AbortController()
-  let idle: NodeJS.Timeout | undefined
+  let silence: Silence | undefined
   const onStart = () => {
-    idle ??= setTimeout(() => stop.abort(), limits.apiIdleMs)
+    silence ??= new Silence(() => stop.abort())
   }
   try {
     for await (const record of log.read({ ...place, signal: stop.signal, onStart })) {
       const decoded = await decode([record])
-      idle?.refresh()
+      silence?.onRecord()
       if (!visit(record, decoded?.[0])) return
     }
   } finally {
-    clearTimeout(idle)
+    silence?.close()
   }
 }

@@ -10,6 +10,7 @@ import type { ScanQuery } from './api/topic.ts'
 import type { ApiBroker, BrokerTopic } from './broker.ts'
 import { fieldsOf } from './delivery-frame.ts'
 import { type Decode, decoderOf, type Found, type Range, type ShownValue, scan, type Visit, withRange } from './scan.ts'
+import { Silence } from './silence.ts'
 
 export interface ShownRecord extends Omit<PlainMessage<string>, 'topic'>, ShownValue {}
 
@@ -95,19 +96,19 @@ async function fetched({ status, isArriving }: Search, deadline: number) {
 async function read({ topic, decode }: Search, from: StartPosition, visit: Visit<BytesMessage>): Promise<void> {
   const stop = new AbortController()
   const subscription = topic.subscribe({ from, signal: stop.signal, keepsOffsets: false })
-  let idle: NodeJS.Timeout | undefined
+  let silence: Silence | undefined
   try {
     await subscription.ready
     // Stop if no record arrives for a while. Either we have reached the end of the topic, or this peer is repairing
     // damaged data.
-    idle = setTimeout(() => stop.abort(), limits.apiIdleMs)
+    silence = new Silence(() => stop.abort())
     for await (const batch of subscription.batches()) {
       const decoded = await decode(batch)
-      idle.refresh()
+      silence.onRecord()
       if (!batch.every((message, at) => visit(message, decoded?.[at]))) return
     }
   } finally {
-    clearTimeout(idle)
+    silence?.close()
     await subscription.close()
   }
 }
