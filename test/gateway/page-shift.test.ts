@@ -1,6 +1,10 @@
 /** What an operator needs in a night shift, and the slips that the console must survive. */
+import { once } from 'node:events'
+import { connect } from 'amqplib'
+import { Kafka } from 'kafkajs'
 import { connectAsync } from 'mqtt'
 import * as assert from 'uvu/assert'
+import { serveAmqp } from '../../node/amqp.ts'
 import { startGateway } from '../../node/index.ts'
 import { serveMqtt } from '../../node/mqtt.ts'
 import { barriers, startBrowser, visit } from '../helper/browser.ts'
@@ -8,6 +12,7 @@ import { acquainted, addressesOf, peerOf } from '../helper/mesh.ts'
 import { createQueue } from '../helper/queue.ts'
 import { until } from '../helper/until.ts'
 import { ask, browserSuite, button, looks, open, rowOf, said, signIn, wide } from './console.ts'
+import { addressOf } from './kafka/tools.ts'
 
 const test = browserSuite('gateway/page')
 const everything = { configure: '.*', write: '.*', read: '.*' }
@@ -139,6 +144,94 @@ test('a link is created, changed and locked out, and one field finds a client', 
   await ask(page, 'Close…', 'Close the connection')
   await until(() => !sensor.connected)
   assert.equal(wrong, [])
+})
+
+test('what an AMQP client has made is described truly, and leads to its connection', async (tools) => {
+  const { peer, page, go, wrong } = await alone(tools)
+  const { address } = tools.use(await serveAmqp({ peer, listen: '127.0.0.1:0' }))
+  const client = (await connect(`amqp://${address}`)).on('error', () => undefined)
+  const closed = once(client, 'close').catch(() => undefined)
+  const channel = await client.createConfirmChannel()
+  await channel.assertQueue('work', { messageTtl: 600_000 })
+  await channel.assertQueue('replies', { exclusive: true, autoDelete: true })
+  await channel.bindQueue('work', 'amq.headers', '', { size: 5, urgent: true })
+  channel.sendToQueue('work', Buffer.from('one'))
+  await channel.waitForConfirms()
+  await channel.get('work')
+  await go('queues/work')
+  await page.getByText('AMQP and JMS consumers keep theirs until they disconnect').waitFor()
+  await page.getByText('Earlier messages keep the TTL').waitFor()
+  const dot = await page
+    .locator('.figures li')
+    .first()
+    .evaluate((item) => getComputedStyle(item, '::before').borderRadius)
+  assert.is(dot, '50%')
+  await ask(page, 'Unbind…', 'Unbind')
+  await said(page, 'The binding from amq.headers to work was removed.')
+  await page.getByText('This queue is not bound to any exchange.').waitFor()
+  await button(page, /^Record 0,/).click()
+  await page.getByRole('link', { name: /\/0$/ }).click()
+  await page.locator('pre').getByText('one').waitFor()
+  await go('exchanges/amq.headers')
+  await button(page, 'Settings…').waitFor()
+  assert.is(await button(page, 'Delete this exchange…').count(), 0)
+  await go('find?text=replies')
+  await rowOf(page, 'Results', 'queue').getByRole('link').click()
+  await page.getByText('This queue is temporary.').waitFor()
+  await go('queues/work/receivers')
+  await page.getByRole('link', { name: /^127\.0\.0\.1:/ }).click()
+  await ask(page, 'Close…', 'Close the connection')
+  await closed
+  assert.equal(wrong, [])
+})
+
+test('a Kafka group shows its missing commits, and is not sought into the future or deleted in use', async (tools) => {
+  const { peer, page, go } = await alone(tools)
+  await peer.log('orders', { partitions: 2 }).create()
+  for (const partition of [0, 1, 1]) await peer.log('orders').append(1, { partition })
+  const kafka = new Kafka({ brokers: [await addressOf(tools.use, peer)], logLevel: 0 })
+  const consumer = kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 200 })
+  tools.use(() => consumer.disconnect())
+  await consumer.subscribe({ topic: 'orders' })
+  await consumer.run({ autoCommit: false, eachMessage: async () => undefined })
+  await consumer.commitOffsets([{ topic: 'orders', partition: 0, offset: '1' }])
+  await go('logs/orders/groups/kafka:billing')
+  await rowOf(page, 'Partitions of kafka:billing', 'no commit').waitFor()
+  await page.getByText('To delete the group, stop its 1 consumer.').waitFor()
+  await consumer.disconnect()
+  await button(page, 'Seek…').click()
+  await page.getByLabel('Continue from').selectOption('latest')
+  await page.getByText('will skip 2 unacknowledged records').waitFor()
+  await page.getByLabel('Continue from').selectOption('time')
+  await page.getByLabel(/^Time in \w/).fill('2999-01-01T00:00:01')
+  await button(page, 'Move the group').click()
+  await page.getByRole('alert').getByText('in the future').waitFor()
+})
+
+test("quotas, long retained values and errors are shown in people's words", async (tools) => {
+  const { peer, page, go } = await alone(tools)
+  const long = 'x'.repeat(3_000)
+  await peer.namespaces.create('shop')
+  await peer.namespace('shop').subjects({ codec: 'text' }).publish('state', long, { retain: true })
+  await go('subjects/retained?namespace=shop')
+  await button(page, /state/).click()
+  assert.is(await page.locator('pre').textContent(), long)
+  await go('namespaces/shop')
+  await page.getByLabel('Maximum storage in MiB').fill('3')
+  await page.getByLabel('Maximum rate').fill('0.5')
+  await button(page, 'Save').click()
+  await said(page, 'The quota of shop was changed.')
+  assert.equal((await peer.users.quotas()).shop, { maxStorageBytes: 3 * 2 ** 20, maxBytesPerSecond: 2 ** 19 })
+  await button(page, 'Delete this namespace…').click()
+  await page.getByText('including 1 retained message').waitFor()
+  await button(page, 'Cancel').click()
+  await go('topics')
+  await page.getByText('There are no topics yet.').waitFor()
+  await button(page, 'New topic…').click()
+  await page.getByLabel('Name', { exact: true }).fill('orders')
+  await page.getByLabel('Retention in days').fill('0')
+  await button(page, 'Create').click()
+  await page.getByRole('alert').getByText('the retention in days').waitFor()
 })
 
 test('an open tab follows a change of role, and says why its session has ended', async ({ use }) => {

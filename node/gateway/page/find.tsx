@@ -27,7 +27,7 @@ export function FindField() {
   }
   return (
     <form onSubmit={search}>
-      <input name="anything" required aria-label="Find anything" placeholder="Find a queue, client, user…" />
+      <input name="anything" required aria-label="Find anything" placeholder="Find anything" />
     </form>
   )
 }

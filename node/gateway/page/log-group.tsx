@@ -22,7 +22,7 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
     (each) => each.kind === 'log-group' && each.storedSource === log && each.name === name,
   )
   const owner = ownerOf(name, useLinks())
-  const kafkaConsumers = listed?.consumers.filter(({ protocol }) => protocol === 'kafka').length ?? 0
+  const kafkaConsumers = name.startsWith('kafka:') ? (group?.members?.length ?? 0) : 0
   const consumers = [...new Set(group?.members?.map(({ peer }) => peer))]
   return (
     <>

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact'
 import type { GroupSettings, QueueSummary } from '../../base/types.ts'
 import type { Rules } from '../../broker/queue-catalog.ts'
 import { Fact, Named } from './parts.tsx'
+import { usePush } from './state.ts'
 import { bytes, exactDuration, many } from './text.ts'
 
 /**
@@ -10,9 +11,11 @@ import { bytes, exactDuration, many } from './text.ts'
  */
 type Described = Record<string, ComponentChildren>
 
-export function QueueRules({ queue: { settings }, rules }: { queue: QueueSummary; rules: Rules }) {
+export function QueueRules({ queue: { name, settings }, rules }: { queue: QueueSummary; rules: Rules }) {
+  const isPushed = usePush(name)?.push !== undefined && rules.maxReceives === undefined
   const all = {
     ...deliveryOf(settings, rules),
+    ...(isPushed && { 'Delivery limit': 'The webhook retries for over a day. Setting a limit replaces that.' }),
     ...limitsOf(settings, rules),
     ...jobsOf(rules),
     ...orderOf(settings, rules),

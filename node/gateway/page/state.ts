@@ -7,6 +7,7 @@ import type {
   GroupSummary,
   LinkSummary,
   PeerStatus,
+  PushStatus,
   QueueSummary,
 } from '../../base/types.ts'
 import type { LogsJson } from '../http/api/page.ts'
@@ -149,6 +150,8 @@ export const useOtherQueues = (name: string): string[] =>
   (useInventory()?.queues ?? []).flatMap(({ storedName, isTemporary }) =>
     !isTemporary && storedName !== name && isSameNamespace(storedName, name) ? storedName : [],
   )
+export const usePush = (queue: string) =>
+  usePolled<{ push?: PushStatus }>(`/v1/queue/push?${new URLSearchParams({ queue })}`, 4_000)
 export const useExchanges = () => usePolled<ExchangeSummary[]>('/v1/exchanges')
 export const useLinks = () => usePolled<LinkSummary[]>('/v1/links', 4_000)
 export const useLogs = () => usePolled<LogsJson>('/v1/logs/status', 4_000)

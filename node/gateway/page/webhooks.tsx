@@ -6,7 +6,7 @@ import { post } from './api.ts'
 import { ageColumn } from './backlog.tsx'
 import { Ask, NumberField, numberIn, textIn } from './forms.tsx'
 import { commaList, Empty, Fact, Loading, Peer, Title } from './parts.tsx'
-import { useInventory, usePolled } from './state.ts'
+import { useInventory, usePush } from './state.ts'
 import { nameText } from './stored-name.ts'
 import { Table } from './table.tsx'
 import { exactDuration } from './text.ts'
@@ -56,7 +56,7 @@ export function Webhooks() {
 }
 
 export function Webhook({ name: queue }: { name: string }) {
-  const found = usePolled<{ push?: PushStatus }>(`/v1/queue/push?${new URLSearchParams({ queue })}`, 4_000)
+  const found = usePush(queue)
   const [secret, setSecret] = useState<string>()
   if (found === undefined) return <Loading />
   const { push } = found
@@ -88,8 +88,9 @@ export function Webhook({ name: queue }: { name: string }) {
         <dl>
           <Fact name="Endpoint">{push.url}</Fact>
           <Fact name="State">
-            <State {...push} /> {push.problem}
+            <State {...push} />
           </Fact>
+          {push.problem !== undefined && <Fact name="Problem">{push.problem}</Fact>}
           <Fact name="Requests at once">{push.concurrency}</Fact>
           <Fact name="Timeout">{exactDuration(push.timeoutMs)}</Fact>
           <Fact name="Called by">{commaList(push.peers.map((id) => <Peer key={id} id={id} />))}</Fact>
