@@ -18,7 +18,7 @@ const [orders, news, events] = ['vhost-shop.orders', 'vhost-shop.news', 'vhost-s
 /** The requests that a read-only user may send with POST. The test also checks that they change nothing. */
 const readsByPost = [
   ...['link', 'session/end', 'queue/stats', 'queue/configure', 'topic/settings', 'group', 'log/settings'],
-  ...['exchange/declare', 'schema/get', 'schema/by-id', 'schema/check', 'schema/decode'],
+  ...['exchange/declare', 'schema/get', 'schema/by-id', 'schema/check', 'schema/decode', 'may'],
 ].map((path) => `POST /v1/${path}`)
 /** The GET requests that return messages or secrets. */
 const hiddenFromViewers = ['records', 'log/records', 'secret', 'users'].map((path) => `GET /v1/${path}`)
@@ -73,6 +73,7 @@ function inputOf({ body, query }: Definition, route: string, partition: string):
     ...{ namespace: 'shop', topic: news, queue: orders, log: events, exchange: 'vhost-shop.router', group: 'readers' },
     ...{ name: route === 'GET /v1/namespace' ? 'shop' : orders, subject: 'a', filter: 'a', id: 'vhost-shop.id' },
     ...{ to: orders, of: `queue/${orders}`, options: {}, message: { queue: orders }, send: [{ queue: orders }] },
+    ...{ requests: [{ route: 'POST /v1/queue/purge', input: { queue: orders } }] },
     ...(route.includes('producer') && { partition, partitions: [partition] }),
     ...(route.includes('subject') && { send: [{ subject: 'a' }] }),
     ...('group' in properties && { queue: undefined }),

@@ -8,7 +8,7 @@ export const me = signal<(CallerJson & Partial<Pick<UserSummary, 'rights'>>) | u
 /** Changes only when the role or the permissions do. */
 export const identity = computed(() => JSON.stringify(me.value) ?? '')
 
-export const isReadOnly = () => me.value?.level === 'read-only'
+const isReadOnly = () => me.value?.level === 'read-only'
 export const seesCluster = () => me.value?.level !== 'login'
 export const isAdministrator = () => me.value?.level === 'administrator' || me.value?.level === 'token'
 

@@ -5,7 +5,7 @@ import { limits } from '../../../base/limits.ts'
 import type { LogGroupStatus, LogStatus, PeerEvent, Shortfall, UserSummary } from '../../../base/types.ts'
 import type { Rules } from '../../../broker/queue-catalog.ts'
 import { answer, type Definitions } from './definition.ts'
-import { type Level, on, type Rule, seenBy } from './need.ts'
+import { type Level, on, type Rule, seenBy, seesNamespace } from './need.ts'
 
 export interface CallerJson {
   /** Missing for the token of the peer. */
@@ -82,7 +82,7 @@ export const pageApi = {
   },
   'GET /v1/stored-name': {
     summary: 'Returns the name that the other routes take for a queue, topic, exchange or log in a namespace.',
-    needs: 'login',
+    needs: seesNamespace,
     query: z.strictObject({ namespace: z.string(), name: z.string() }),
     answers: answer<{ storedName: string }>('{ storedName }'),
   },
