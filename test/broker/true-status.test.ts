@@ -106,6 +106,20 @@ test('a partition in which a Kafka group has no commit counts from its start', (
     assert.is((await log.group('kafka:unknown').status()).lag, 0)
   }))
 
+test('a redriven record is backlog before a consumer has taken it', () =>
+  simulate({ peers: 1 }, async ({ peers: [peer] }) => {
+    const log = peer.log('orders')
+    await log.create()
+    await log.append(1)
+    const group = log.group('billing', { from: 'earliest' })
+    for await (const record of group.consume()) {
+      await record.reject()
+      break
+    }
+    assert.is(await group.redrive(), 1)
+    assert.equal([(await group.status()).lag, await backlogsOn(peer)], [1, { billing: 1 }])
+  }))
+
 test('markers and aborted records at the end of a log are no backlog', () =>
   withMesh(3, async ({ world, hosts: [host], add }) => {
     const guest = await add({ role: 'guest' })

@@ -234,6 +234,16 @@ test("quotas, long retained values and errors are shown in people's words", asyn
   await page.getByRole('alert').getByText('the retention in days').waitFor()
 })
 
+test('a peer that holds its connections but does not answer is reported', async (tools) => {
+  const { page } = await alone(tools)
+  const resumed = Promise.withResolvers()
+  await page.route('**/v1/**', (route) => resumed.promise.then(() => route.continue()))
+  const notice = page.getByRole('alert').getByText('The peer does not respond')
+  await notice.waitFor()
+  resumed.resolve()
+  await notice.waitFor({ state: 'detached' })
+})
+
 test('an open tab follows a change of role, and says why its session has ended', async ({ use }) => {
   const peer = await peerOf(use)
   await peer.users.add('ann', { password: 'ann', administrator: true })
@@ -277,13 +287,17 @@ test('an administrator signs in to a cluster without a majority, and is led thro
   page.setDefaultTimeout(60_000)
   await signIn(page, 'boss')
   await page.getByRole('alert').getByText('cannot reach a majority').waitFor()
+  await page.evaluate(() => location.assign('#/logs/orders/groups/billing'))
+  await page.getByText('The leaders of the log have not reported the state of this group.').waitFor()
+  await page.evaluate(() => location.assign('#/logs/unheard'))
+  await page.getByText('This log is not known while the peer has no majority.').waitFor()
+  await page.evaluate(() => location.assign('#/overview'))
   const repair = page.getByRole('region', { name: 'Repair' })
   for (const name of ['oslo', 'rome']) {
-    await page.evaluate(() => location.assign('#/overview'))
     await repair.locator('.bar', { hasText: name }).getByRole('button').click()
     await page.getByLabel('Force the removal').check()
     await button(page, 'Remove the peer').click()
-    await page.getByRole('heading', { name: 'Peers', level: 1 }).waitFor()
+    await button(page, 'Remove the peer').waitFor({ state: 'detached' })
   }
   await until(async () => (await first.peers()).length === 1, 60_000, 'the removals')
   await page.getByRole('alert').waitFor({ state: 'detached' })

@@ -173,6 +173,23 @@ test('a change with a missing or invalid dead-letter exchange changes nothing', 
   assert.equal(await onQueue('configure', 'early', { change }), change)
 })
 
+test('a dead-letter exchange in use is kept, and its letters are not counted for another queue', async ({ use }) => {
+  const { peer, call, get } = await open(use)
+  await peer.exchange('failures', { type: 'fanout' })
+  const failed = peer.queue('failed')
+  await failed.bind('failures')
+  await kill(peer.queue('plain', { deadLetter: 'failed' }), 2)
+  const routed = peer.queue('routed', { deadLetterExchange: 'failures' })
+  await kill(routed, 3)
+  await until(async () => (await failed.stats()).ready === 5)
+  assert.is((await get('queues', { name: 'plain' }))[0].dead, 2)
+  const remove = () => call('exchange/delete', { exchange: 'failures' })
+  assert.match((await remove()).message, 'the dead letters of a queue, which would be lost')
+  await routed.configure({ deadLetterExchange: null })
+  await remove()
+  assert.not.ok((await peer.exchanges()).some(({ name }) => name === 'failures'))
+})
+
 test('a group is not moved to a future time', async ({ use }) => {
   const { peer, call } = await open(use)
   const group = peer.topic('news').group('work')

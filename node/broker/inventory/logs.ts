@@ -12,6 +12,7 @@ import type { Logs } from '../../messaging/log-api/logs.ts'
 import { shownNameOf } from '../../messaging/log-group/coordinated.ts'
 import { decodeMembers, memberPrefix, peerOfMember } from '../../messaging/log-progress/members.ts'
 import { Progress, progressPrefix } from '../../messaging/log-progress/progress.ts'
+import { decodeRedriveList, redrivenAfter, redrivenPrefix } from '../../messaging/log-progress/redriven.ts'
 import { sharingErrors } from '../../messaging/log-progress/refusal.ts'
 import { describeCall } from '../../messaging/log-sharing/calls.ts'
 import { countAll, type InventoryParts } from './parts.ts'
@@ -130,7 +131,8 @@ async function standingOf(logs: Logs, partition: Partition, name: string): Promi
   const from = Math.max(next, partition.start)
   const hasRecords = (await logs.blocks.lagBetween(partition.topic, from, chain.committedEnd)) > 0
   const open = time === undefined && hasRecords ? chain.committedEnd - from - finished : 0
-  const stored = { name, next, backlog: Math.max(0, open) + redriven.size }
+  const untaken = redrivenAfter(decodeRedriveList(registers.committed(redrivenPrefix + name)), redriven.taken)
+  const stored = { name, next, backlog: Math.max(0, open) + redriven.size + untaken.length }
   const members = shared === undefined ? [] : decodeMembers(registers.committed(memberPrefix + name)).members
   if (partition.isLeading && members.length > 0) {
     const asking = logs.sharing.ask(partition.topic, describeCall, { group: name }, limits.inventoryCountMs / 2)

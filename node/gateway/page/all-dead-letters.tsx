@@ -8,7 +8,7 @@ import { may } from './may.ts'
 import { Empty, Failure, Loading, Named, NamedTitle, Title } from './parts.tsx'
 import { Browse } from './queue-records.tsx'
 import { type ListedRecord, reasonColumn, reasonText } from './records.tsx'
-import { useInventory, useLoaded, useQueue } from './state.ts'
+import { type Loaded, useInventory, useLoaded, useQueue } from './state.ts'
 import { nameText, searchText } from './stored-name.ts'
 import { type Column, known, Table } from './table.tsx'
 import { allOf, count, many } from './text.ts'
@@ -34,7 +34,7 @@ export function AllDeadLetters() {
               cell: ({ storedName }) => <a href={linkTo('dead-letters', storedName)}>{nameText(storedName)}</a>,
             },
             { head: 'Messages', by: ({ backlog }) => backlog, cell: ({ backlog }) => known(backlog) },
-            { head: 'Sources and reasons', cell: ({ storedName }) => <Causes queue={storedName} /> },
+            { head: 'Sources and reasons', cell: ({ storedName }) => <CausesIn queue={storedName} /> },
           ]}
         />
       )}
@@ -42,23 +42,28 @@ export function AllDeadLetters() {
   )
 }
 
-function Causes({ queue }: { queue: string }) {
+function useSummary(queue: string): Loaded<DeadSummary | undefined> {
   const needs = ['/v1/queue/dead-summary', { queue, options: {} }] as const
   const isAllowed = may(needs)
-  const { value, failure } = useLoaded(`${isAllowed}`, async () =>
-    isAllowed ? post<DeadSummary>(...needs) : undefined,
-  )
+  return useLoaded(`${isAllowed}`, async () => (isAllowed ? post<DeadSummary>(...needs) : undefined))
+}
+
+const CausesIn = ({ queue }: { queue: string }) => <Causes {...useSummary(queue)} />
+
+function Causes({ value, failure }: Loaded<DeadSummary | undefined>) {
   if (value === undefined) return failure === '' ? '–' : <Failure text={failure} />
   return (
     <div>
-      {value.groups.map(({ source, group, reason, count: letters }) => (
+      {value.groups.map(({ source, group, isLog, reason, count: letters }) => (
         <div key={`${source} ${group} ${reason}`}>
           {value.isComplete ? '' : 'at least '}
           {count(letters)} from {group !== undefined && `the group ${group} on `}
           {source === undefined ? (
             'an unknown source'
           ) : group ? (
-            nameText(source)
+            <a href={isLog ? linkTo('logs', source, 'groups', group) : linkTo('groups', source, group)}>
+              {nameText(source)}
+            </a>
           ) : (
             <Named view="queues" name={source} />
           )}
@@ -76,6 +81,8 @@ const sourceColumn: Column<ListedRecord> = {
 
 export function StoredDeadLetters({ name }: { name: string }) {
   const queue = useQueue(name)?.[0] ?? { name, records: undefined }
+  const summary = useSummary(name)
+  const isOfLogs = summary.value?.isComplete && summary.value.groups.every(({ isLog }) => isLog)
   const needs = ['/v1/queue/redrive-to-source', { queue: name, options: {} }] as const
   const chosen = useChosen('the source', needs)
   const all = allOf(queue.records, 'dead letter')
@@ -86,16 +93,29 @@ export function StoredDeadLetters({ name }: { name: string }) {
   return (
     <>
       <NamedTitle list="Dead letters" name={name}>
-        <Ask label="Redrive…" title={`Redrive ${nameText(name)}`} verb={`Redrive ${all}`} needs={needs} act={redrive}>
-          <p>
-            Each dead letter returns to the queue or group that it came from. Those of a log stay: redrive them in their
-            group's view.
-          </p>
-        </Ask>
-        {chosen.button}
+        {isOfLogs ? null : (
+          <>
+            <Ask
+              label="Redrive…"
+              title={`Redrive ${nameText(name)}`}
+              verb={`Redrive ${all}`}
+              needs={needs}
+              act={redrive}
+            >
+              <p>
+                Each dead letter returns to the queue or group that it came from. Those of a log stay: redrive them in
+                their group's view.
+              </p>
+            </Ask>
+            {chosen.button}
+          </>
+        )}
       </NamedTitle>
-      <Causes queue={name} />
-      <Browse queue={queue} more={[sourceColumn, reasonColumn, ...chosen.columns]} />
+      <Causes {...summary} />
+      {isOfLogs && summary.value?.groups.length !== 0 && (
+        <Empty>Redrive the dead letters of a log in their group's view.</Empty>
+      )}
+      <Browse queue={queue} more={[sourceColumn, reasonColumn, ...(isOfLogs ? [] : chosen.columns)]} />
     </>
   )
 }

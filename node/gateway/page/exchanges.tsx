@@ -6,7 +6,7 @@ import { bindingsOf, Destination, IncomingBindings, matchOf, OutgoingBindings } 
 import { Compose, type Content } from './compose.tsx'
 import { Routing } from './exchange-drawing.tsx'
 import { Ask, Choice, NameField, namedOptions, newStoredNameIn, textIn, useOwnNamespaces } from './forms.tsx'
-import { Empty, Fact, Loading, Named, NamedTitle, Title } from './parts.tsx'
+import { Empty, Fact, Loading, Missing, Named, NamedTitle, Title } from './parts.tsx'
 import { useExchanges } from './state.ts'
 import { isSameNamespace, nameText, searchText, splitName } from './stored-name.ts'
 import { isSearchedFor, Table } from './table.tsx'
@@ -92,7 +92,7 @@ export function Exchange({ name }: { name: string }) {
         )}
       </NamedTitle>
       {exchanges === undefined && <Loading />}
-      {exchanges !== undefined && exchange === undefined && <Empty>This exchange does not exist.</Empty>}
+      {exchanges !== undefined && exchange === undefined && <Missing noun="exchange" />}
       {exchange !== undefined && (
         <>
           <dl>

@@ -131,15 +131,17 @@ interface ChoiceProps {
   value?: string | undefined
   /** The text of the choice that gives no value. If this property is omitted, the field is required. */
   empty?: string
+  /** Nothing is preselected, so that the user must choose. */
+  isOpen?: boolean
 }
 
-export function Choice({ label, name, options, value, empty }: ChoiceProps) {
+export function Choice({ label, name, options, value, empty, isOpen }: ChoiceProps) {
   const all = options.map((each) => (typeof each === 'string' ? ([each, each] as const) : each))
   return (
     <label>
       {label}
       <select name={name} required={empty === undefined}>
-        {empty !== undefined && <option value="">{empty}</option>}
+        {(empty !== undefined || isOpen) && <option value="">{empty}</option>}
         {all.map(([each, text]) => (
           <option key={each} value={each} selected={each === value}>
             {text}

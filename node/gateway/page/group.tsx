@@ -7,7 +7,7 @@ import { ackRate, Chart, useHistory } from './chart.tsx'
 import { DeadLetters } from './dead-letters.tsx'
 import { Ask, Choice, changesOf, NumberField, namedOptions, numberIn, textIn } from './forms.tsx'
 import { groupTypes } from './groups.tsx'
-import { Empty, Fact, Loading, Named, ownerOf, Peer, Title } from './parts.tsx'
+import { Empty, Fact, Loading, Missing, Named, ownerOf, Peer, Title } from './parts.tsx'
 import { deliveryLimit } from './queue-rules.tsx'
 import { Seek } from './seek.tsx'
 import { useGroups, useLinks, useOtherQueues } from './state.ts'
@@ -41,7 +41,7 @@ export function Group({ topic, name }: { topic: string; name: string }) {
           ))}
       </Title>
       {groups === undefined && <Loading />}
-      {groups !== undefined && group === undefined && <Empty>This group does not exist.</Empty>}
+      {groups !== undefined && group === undefined && <Missing noun="group" />}
       {group !== undefined && (
         <>
           <div class="charts">

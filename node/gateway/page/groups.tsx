@@ -5,8 +5,9 @@ import type { LogGroupJson } from '../http/api/page.ts'
 import { linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, newNameIn, textIn } from './forms.tsx'
+import { lacksQuorum } from './logs.tsx'
 import { Empty, Loading, Named, Title } from './parts.tsx'
-import { useGroups, useLogs } from './state.ts'
+import { useGroups, useHasMajority, useLogs } from './state.ts'
 import { nameText } from './stored-name.ts'
 import { type Column, Table } from './table.tsx'
 
@@ -34,14 +35,16 @@ export function logGroupRow({ name, log, lag, members }: LogGroupJson): GroupRow
 export function Groups() {
   const [ofTopics, logs] = [useGroups(), useLogs()]
   const groups = [...(ofTopics ?? []).map(topicGroupRow), ...(logs?.groups ?? []).map(logGroupRow)]
+  const isPartial = !useHasMajority() || logs?.logs.some(({ state }) => state.some(lacksQuorum))
   return (
     <>
       <Title text="Groups" />
+      {isPartial && <p class="bad">Groups may be missing, because not all topics and logs have a quorum.</p>}
       {groups.length > 0 ? (
         <GroupTable isMain label="Groups" groups={groups} />
       ) : ofTopics === undefined || logs === undefined ? (
         <Loading />
-      ) : (
+      ) : isPartial ? null : (
         <Empty>
           There are no consumer groups yet. <code>grapevine consume TOPIC --group NAME</code> creates a group.
         </Empty>

@@ -7,13 +7,15 @@ import { Chart, useHistory } from './chart.tsx'
 import { ConsumerTable } from './consumers.tsx'
 import { DeadLetters } from './dead-letters.tsx'
 import { DeleteGroup } from './group.tsx'
-import { commaList, Empty, Fact, Loading, Named, ownerOf, Peer, Title } from './parts.tsx'
+import { lacksQuorum } from './logs.tsx'
+import { commaList, Empty, Fact, Loading, Missing, Named, ownerOf, Peer, Title } from './parts.tsx'
 import { Seek } from './seek.tsx'
 import { useInventory, useLinks, useLogs } from './state.ts'
 import { known, Table } from './table.tsx'
 
 export function LogGroup({ log, name }: { log: string; name: string }) {
-  const groups = useLogs()?.groups
+  const { logs, groups } = useLogs() ?? {}
+  const isUnknown = logs?.some((each) => each.name === log && each.state.some(lacksQuorum))
   const group = groups?.find((each) => each.log === log && each.name === name)
   const history = useHistory(`log/${log}/${name}`)
   const ref = { log, group: name }
@@ -37,7 +39,7 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
         {group !== undefined &&
           (owner ?? (
             <>
-              <Seek name={name} lag={group.lag} needs={['/v1/log/group/seek', ref]} />
+              {kafkaConsumers === 0 && <Seek name={name} lag={group.lag} needs={['/v1/log/group/seek', ref]} />}
               <DeleteGroup
                 name={name}
                 from={log}
@@ -49,8 +51,8 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
           ))}
       </Title>
       {groups === undefined && <Loading />}
-      {groups !== undefined && group === undefined && <Empty>This group does not exist.</Empty>}
-      {group !== undefined && group.partitions === undefined && (
+      {groups !== undefined && group === undefined && !isUnknown && <Missing noun="group" />}
+      {(group !== undefined || isUnknown) && group?.partitions === undefined && (
         <Empty>The leaders of the log have not reported the state of this group. The log may have no quorum.</Empty>
       )}
       {group?.partitions !== undefined && (

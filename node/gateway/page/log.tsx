@@ -12,7 +12,7 @@ import { textIn } from './forms.tsx'
 import { type GroupRow, GroupTable, logGroupRow } from './groups.tsx'
 import { Grow, Recover, Trim } from './log-actions.tsx'
 import { LogState, lacksQuorum } from './logs.tsx'
-import { Empty, Fact, Loading, NamedTitle, Peer, Tabs } from './parts.tsx'
+import { Empty, Fact, Loading, Missing, NamedTitle, Peer, Tabs } from './parts.tsx'
 import { Search } from './search.tsx'
 import { useLogs } from './state.ts'
 import { nameText } from './stored-name.ts'
@@ -37,7 +37,7 @@ export function Log({ name }: { name: string }) {
         )}
       </NamedTitle>
       {all === undefined && <Loading />}
-      {all !== undefined && log === undefined && <Empty>This log does not exist.</Empty>}
+      {all !== undefined && log === undefined && <Missing noun="log" />}
       {log !== undefined && <Known log={log} groups={groups} />}
     </>
   )

@@ -33,7 +33,7 @@ export function Logs() {
             { head: 'Records appended', by: ({ state }) => sum(state.map(({ end }) => end)) },
             { head: 'Partitions', by: ({ partitions }) => partitions },
             { head: 'Replication factor', by: ({ replicas, effectiveReplicas = replicas }) => effectiveReplicas },
-            { head: 'Groups', by: ({ groups }) => groups.length },
+            { head: 'Groups', by: ({ groups, state }) => (state.some(lacksQuorum) ? undefined : groups.length) },
           ]}
         />
       )}

@@ -5,7 +5,7 @@ import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, NumberField, newNameIn, numberIn, SettingsForm, textIn, useNamespaces } from './forms.tsx'
 import { isAdministrator, me } from './me.ts'
-import { commaList, Empty, Fact, Loading, Title } from './parts.tsx'
+import { commaList, Empty, Fact, Loading, Missing, Title } from './parts.tsx'
 import { Permissions } from './permissions.tsx'
 import { useExchanges, useInventory, useLogs } from './state.ts'
 import { splitName } from './stored-name.ts'
@@ -80,7 +80,7 @@ export function Namespace({ name }: { name: string }) {
         {namespace !== undefined && name !== '/' && <Delete {...namespace} />}
       </Title>
       {namespaces === undefined && <Loading />}
-      {namespaces !== undefined && namespace === undefined && <Empty>This namespace does not exist.</Empty>}
+      {namespaces !== undefined && namespace === undefined && <Missing noun="namespace" />}
       {namespace !== undefined && (
         <>
           <Contents {...namespace} />

@@ -12,7 +12,7 @@ import { Empty, Loading, Named, Title } from './parts.tsx'
 import { PeerTable } from './peers.tsx'
 import { readable } from './readable.ts'
 import { Repair } from './repair.tsx'
-import { trouble, useInventory, useLinks, useLogs, usePolled } from './state.ts'
+import { trouble, useHasMajority, useInventory, useLinks, useLogs, usePolled } from './state.ts'
 import { Table } from './table.tsx'
 import { bytes, count, many, rate, sum } from './text.ts'
 
@@ -37,8 +37,8 @@ export function Overview() {
   return (
     <>
       <Title text="Overview" />
-      <Verdict health={health} members={members} />
       <Repair members={members} />
+      <Verdict health={health} members={members} />
       <Tiles health={health} members={members} peers={peers} backlogs={backlogs} />
       <BacklogTable backlogs={backlogs ?? []} />
       <Charts backlogs={backlogs} />
@@ -103,7 +103,7 @@ interface TilesProps extends Known {
 
 function Tiles({ health, members, peers, backlogs }: TilesProps) {
   const running = members?.filter(({ state }) => state === 'running').length
-  const short = health?.shortfalls.filter(({ kind }) => kind !== 'council')
+  const short = useHasMajority() ? health?.shortfalls.filter(({ kind }) => kind !== 'council') : undefined
   const missing = short && sum(short.map(({ has, wanted }) => wanted - has))
   const waiting = backlogs && sum(backlogs.map(({ records }) => records))
   const disks = peers?.flatMap(({ id, seen }) => (seen?.freeBytes === undefined ? [] : { id, free: seen.freeBytes }))
@@ -160,8 +160,9 @@ function Charts({ backlogs }: { backlogs: Backlog[] | undefined }) {
   // The peer samples its logs only while their status is polled.
   useLogs()
   const { published, sent, appended, queued, lag, logLag } = history?.values ?? {}
+  const hasMajority = useHasMajority()
   const now = (kind: Backlog['kind']) =>
-    backlogs && sum(backlogs.map((each) => (each.kind === kind ? each.records : 0)))
+    hasMajority ? backlogs && sum(backlogs.map((each) => (each.kind === kind ? each.records : 0))) : undefined
   return (
     <>
       <div class="charts">

@@ -5,7 +5,7 @@ import { peerLabel, useMembers } from './cluster.ts'
 import { may, type Needs } from './may.ts'
 import { seesCluster } from './me.ts'
 import { readable } from './readable.ts'
-import { trouble } from './state.ts'
+import { trouble, useHasMajority } from './state.ts'
 import { nameText, splitName } from './stored-name.ts'
 
 export function Empty({ children }: { children: ComponentChildren }) {
@@ -13,6 +13,12 @@ export function Empty({ children }: { children: ComponentChildren }) {
 }
 
 export const Loading = () => <Empty>{trouble.value === undefined ? 'Loading…' : 'This could not be loaded.'}</Empty>
+
+/** Says that an object does not exist, if the console can know that. */
+export function Missing({ noun }: { noun: string }) {
+  if (!useHasMajority()) return <Empty>This {noun} is not known while the peer has no majority.</Empty>
+  return <Empty>{`This ${noun} does not exist${seesCluster() ? '' : ', or your user may not see it'}.`}</Empty>
+}
 
 /** Shows its children only to a user who may read the messages. */
 export function IfReadable({ needs, children }: { needs: Needs; children: ComponentChildren }) {

@@ -4,7 +4,7 @@
  */
 
 import type { FriendStatus, Member } from '../../base/types.ts'
-import { goTo, linkTo } from './address.ts'
+import { goTo, linkTo, place } from './address.ts'
 import { post } from './api.ts'
 import { Chart, useHistory } from './chart.tsx'
 import { type KnownPeer, peerLabel, type SeenPeer } from './cluster.ts'
@@ -184,7 +184,7 @@ export function Remove({ member: { id, state, isRemoving }, isSelf }: { member: 
       () => `The peer ${label} was removed from the cluster.`,
     )
     const result = await Promise.race([removal, new Promise<void>((resolve) => setTimeout(resolve, removalWaitMs))])
-    goTo('peers')
+    if (place.value.view === 'peers') goTo('peers')
     if (result !== undefined) return result
     void removal.catch(messageOf).then(say).then(refresh)
     return `The removal of ${label} continues in the background.`

@@ -69,7 +69,7 @@ export function Move({ queue }: { queue: QueueSummary }) {
 
 function Destinations({ queue }: { queue: QueueSummary }) {
   const allowed = useOtherQueues(queue.name).filter((to) => may(['/v1/queue/move', { ...refOf(queue), to }]))
-  return <Choice label="Destination queue" name="to" options={namedOptions(allowed)} />
+  return <Choice label="Destination queue" name="to" options={namedOptions(allowed)} isOpen />
 }
 
 export function DeadLetters({ queue, rules }: { queue: QueueSummary; rules: Rules }) {

@@ -177,7 +177,7 @@ export function QueueSettings({ queue: { name, settings, ready }, rules }: { que
       <DeliveryFields {...values} />
       <OtherFields values={values} queue={name} />
       <p class="soft wide">
-        Retention and the replication factor are settings of the{' '}
+        The replication factor is a setting of the{' '}
         <a href={linkTo('topics', name, 'settings')}>topic that stores this queue</a>.
       </p>
     </SettingsForm>

@@ -10,7 +10,7 @@ import { Compose, type Content, confirmedBy } from './compose.tsx'
 import { ConsumerTable } from './consumers.tsx'
 import { Ask, NumberField, numberIn, textIn } from './forms.tsx'
 import { Jobs } from './jobs.tsx'
-import { Empty, Fact, Loading, NamedTitle, Tabs } from './parts.tsx'
+import { Empty, Fact, Loading, Missing, NamedTitle, Tabs } from './parts.tsx'
 import { Browse, DeadLetters, Move, Purge, refOf } from './queue-records.tsx'
 import { QueueRules } from './queue-rules.tsx'
 import { configuring, QueueSettings } from './queue-settings.tsx'
@@ -40,7 +40,7 @@ export function Queue({ name }: { name: string }) {
       {queue !== undefined && (queue.isTemporary ? <Temporary queue={queue} /> : <Known queue={queue} />)}
       {queues !== undefined && queue === undefined && (
         <>
-          <Empty>This queue does not exist.</Empty>
+          <Missing noun="queue" />
           <IncomingBindings to="queue" name={name} />
         </>
       )}

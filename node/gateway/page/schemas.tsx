@@ -3,7 +3,7 @@ import type { Compatibility, SchemaVersion } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, Choice, textIn } from './forms.tsx'
-import { commaList, Empty, Fact, Failure, Loading, NamespaceTag, Tabs, Title } from './parts.tsx'
+import { commaList, Empty, Fact, Failure, Loading, Missing, NamespaceTag, Tabs, Title } from './parts.tsx'
 import { useInventory, useLoaded } from './state.ts'
 import { Table } from './table.tsx'
 import { indented } from './text.ts'
@@ -72,7 +72,7 @@ export function Schema({
           <Actions {...{ namespace, subject }} version={number} level={summary.compatibility} />
         )}
       </Title>
-      {schemas === undefined ? <Loading /> : summary === undefined && <Empty>This subject does not exist.</Empty>}
+      {schemas === undefined ? <Loading /> : summary === undefined && <Missing noun="subject" />}
       {summary !== undefined && number !== undefined && (
         <>
           <dl>

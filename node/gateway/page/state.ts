@@ -23,6 +23,9 @@ export const trouble = computed<ApiError | undefined>(() => [...failures.value.v
 export const whyEnded = signal<string | undefined>(undefined)
 /** A view that opens again shows older data only if they are younger than this. */
 const freshMs = 10_000
+const statusPath = '/v1/status'
+const silenceMs = 5_000
+const noAnswer = new ApiError(0, { code: 'ApiFailed', message: 'the peer does not respond', data: {} })
 /** The message about the result of the last action. */
 export const notice = signal('')
 const noticeMs = 20_000
@@ -113,7 +116,9 @@ export function useIdentity(): void {
 
 function noteEnd(error: unknown): void {
   if (!(error instanceof ApiError && error.status === 401)) return
-  whyEnded.value ??= hasToken() ? error.message : 'another tab has signed out'
+  whyEnded.value ??= hasToken()
+    ? error.message.replace('the session has ended, because ', '')
+    : 'another tab has signed out'
 }
 
 function setFailure(path: string, error: ApiError | undefined): void {
@@ -139,7 +144,8 @@ export function refresh(): void {
   }
 }
 
-export const useStatus = () => usePolled<PeerStatus>('/v1/status')
+export const useStatus = () => usePolled<PeerStatus>(statusPath)
+export const useHasMajority = () => useStatus()?.hasMajority !== false
 export const useInventory = () => usePolled<ClusterInventory>('/v1/inventory', 4_000)
 /** The lists of all queues and groups are cut off at a limit, so a view of one object must ask by name. */
 export const useQueue = (name: string) => usePolled<QueueSummary[]>(`/v1/queues?${new URLSearchParams({ name })}`)
@@ -180,6 +186,8 @@ function pollOf(path: string, merge: Merge): Poll {
       if (poll.isAsking || document.hidden || !mayAsk(path)) return
       poll.isAsking = true
       poll.isOutdated = false
+      // A paused peer keeps its connections open. Other requests may be slow for good reasons.
+      const silence = path === statusPath ? setTimeout(() => setFailure(path, noAnswer), silenceMs) : undefined
       try {
         const now = await get<unknown>(path)
         poll.answer.value = merge === undefined ? now : merge(now, poll.answer.value)
@@ -187,9 +195,9 @@ function pollOf(path: string, merge: Merge): Poll {
         setFailure(path, undefined)
       } catch (error) {
         noteEnd(error)
-        const failure = { code: 'ApiFailed', message: String(error), data: {} } as const
-        if (poll.users > 0) setFailure(path, error instanceof ApiError ? error : new ApiError(0, failure))
+        if (poll.users > 0) setFailure(path, error instanceof ApiError ? error : noAnswer)
       } finally {
+        clearTimeout(silence)
         poll.isAsking = false
       }
       if (poll.isOutdated && poll.users > 0) await poll.ask()

@@ -94,7 +94,8 @@ interface DeleteProps {
 
 const alsoDeleted = {
   topic: 'Its groups and subscriptions are deleted too.',
-  queue: 'Its bindings are deleted too. Its dead letters remain.',
+  queue:
+    'Its bindings are deleted too. Its dead letters remain. Check first that no link, schedule or other queue sends to it.',
   log: 'Its groups are deleted too.',
 }
 

@@ -4,8 +4,8 @@ import type { UserSummary } from '../../base/types.ts'
 import { goTo, linkTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, Choice, textIn, useNamespaces } from './forms.tsx'
-import { isAdministrator } from './me.ts'
-import { Empty, Fact, Loading, Title } from './parts.tsx'
+import { isAdministrator, me } from './me.ts'
+import { Empty, Fact, Loading, Missing, Title } from './parts.tsx'
 import { type Grant, PermissionFields, Permissions, setPermissions } from './permissions.tsx'
 import { loginOf, roleOf, SqsCheck, useUsers } from './users.tsx'
 
@@ -24,7 +24,7 @@ export function User({ name }: { name: string }) {
         )}
       </Title>
       {users === undefined && <Loading />}
-      {users !== undefined && user === undefined && <Empty>This user does not exist.</Empty>}
+      {users !== undefined && user === undefined && <Missing noun="user" />}
       {user !== undefined && (
         <>
           <dl>
@@ -120,6 +120,7 @@ function Delete({ name }: UserSummary) {
       act={remove}
     >
       <p>This deletes the user and its permissions, and closes its connections on all peers.</p>
+      {name === me.value?.user && <p class="bad">This is your own user, so you will be signed out.</p>}
     </Ask>
   )
 }

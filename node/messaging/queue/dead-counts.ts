@@ -34,6 +34,7 @@ export class DeadCounts {
   }
 
   #isShared(deadLetter: TopicName): boolean {
+    if (this.#queues.isBound(deadLetter)) return true
     const { rules, logs } = this.#queues
     const names = (): TopicName[] => [...rules.catalog.names(), ...logs.catalog.allGroups().map(({ name }) => name)]
     this.#sources ??= Map.groupBy(names(), (name) => this.#deadLetterOf(name))

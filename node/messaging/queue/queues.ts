@@ -42,6 +42,8 @@ export interface QueuesOptions extends Omit<RuleKeepingOptions, 'queues'> {
   warn(event: { type: 'topic-taken'; topic: TopicName; reason: string }): void
   isTemporary(name: string): boolean
   hasExchange(name: TopicName): Promise<boolean>
+  /** Whether an exchange routes to the queue. */
+  isBound(queue: TopicName): boolean
   /** Resolves when a peer that has just started knows the queues of its cluster. */
   registryFetched(): Promise<void>
   pushes(): QueuePushes
@@ -79,6 +81,10 @@ export class Queues {
     const { codec, asked } = checkQueueOptions(name, options)
     this.requireDurable(name)
     return new PublicQueue<T>({ ...this.#options, queues: this, name, asked, codec: codecOf(codec) })
+  }
+
+  isBound(queue: TopicName): boolean {
+    return this.#options.isBound(queue)
   }
 
   requireDurable(name: TopicName): void {

@@ -27,6 +27,7 @@ import type { Work } from '../../base/wire/work.ts'
 import type { Entry } from '../../cluster/registry/entry.ts'
 import type { Registry, RegistrySync } from '../../cluster/registry/registry.ts'
 import type { TopicRegistry } from '../../cluster/registry/topics.ts'
+import { deadLetterRouteOf, noRules } from '../lending/rules.ts'
 import type { HeldSends } from '../queue/held-sends.ts'
 import type { Letter } from '../queue/intake.ts'
 import type { Bindings } from '../queue/queue.ts'
@@ -262,14 +263,22 @@ export class Routing {
         await this.#unbind(itself, source, asked)
       },
       configure: async (change = {}) => this.#setAlternate(name, checkExchangeChange(change).alternate),
-      delete: () => this.#deleteUnlessPredeclared(name),
+      delete: () => this.#deleteUnlessNeeded(name),
     }
   }
 
-  async #deleteUnlessPredeclared(name: TopicName): Promise<void> {
-    if (!predeclared.has(nameOf(name))) return this.delete(name)
-    const sentence = `exchange ${nameOf(name)} is predeclared by AMQP, and cannot be deleted: remove its bindings instead`
-    throw optionError('exchange', sentence)
+  /** AMQP clients use `delete`, because RabbitMQ lets them delete a dead-letter exchange. */
+  async #deleteUnlessNeeded(name: TopicName): Promise<void> {
+    const refusal = (why: string) => optionError('exchange', `exchange ${nameOf(name)} ${why}`)
+    if (predeclared.has(nameOf(name)))
+      throw refusal('is predeclared by AMQP, and cannot be deleted: remove its bindings instead')
+    await this.#options.view.lookUp()
+    const { catalog } = this.#options.rules()
+    const isSource = (queue: TopicName) => deadLetterRouteOf(catalog.rulesOf(queue) ?? noRules)?.exchange === name
+    const sources = catalog.names().filter(isSource).length
+    if (sources === 0) return this.delete(name)
+    const queues = sources === 1 ? 'a queue' : `${sources} queues`
+    throw refusal(`gets the dead letters of ${queues}, which would be lost: change the dead-letter exchange first`)
   }
 
   /** Sets the alternate exchange. `null` removes it, and undefined leaves it unchanged. */

@@ -181,6 +181,7 @@ export function assembleMessaging(assembly: Assembly, network: NetworkModules): 
     steady: host.clock,
     bindings: routing.queues,
     hasExchange: (name) => routing.has(name),
+    isBound: (queue) => routing.newestTime(queue) > 0,
     isTemporary: (name) => temporary.has(name),
     registryFetched,
     onDead: (...dead) => deadLetters.send(...dead),

@@ -88,7 +88,8 @@ export const exchangeApi = {
     answers: answer<{ isRemoved: boolean }>('{ isRemoved }'),
   },
   'POST /v1/exchange/delete': {
-    summary: 'Deletes an exchange and its bindings on all peers. A predeclared exchange is refused.',
+    summary:
+      'Deletes an exchange and its bindings on all peers. A predeclared exchange, or the dead-letter exchange of a queue, is refused.',
     needs: on('configure', 'exchange'),
     body: exchangeRef,
   },
