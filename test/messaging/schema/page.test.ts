@@ -18,12 +18,12 @@ test('the web console shows records as their schemas decode them, and other reco
   const { page, wrong, go } = await open(tools, looks[0], [peer])
   for (const view of ['logs/vhost-shop.orders', 'queues/vhost-shop.jobs']) {
     await go(view)
-    const table = page.getByRole('table', { name: new RegExp(`^(Records|Messages) of ${view.split('/')[1]}`) })
+    const table = page.getByRole('table', { name: new RegExp(`^(Records|Messages) of ${view.split('.')[1]}`) })
     for (const name of ['{"id":7}', '{"id":64}', 'plain'])
       await table.getByRole('cell', { name, exact: true }).waitFor()
   }
   await button(page, /^Record 0/).click()
-  assert.equal(JSON.parse(await page.locator('pre').textContent()), { id: 7 })
+  assert.equal(JSON.parse(await page.locator('pre.decoded').textContent()), { id: 7 })
   assert.equal(wrong, [])
 })
 
