@@ -9,6 +9,9 @@ import type { Sync } from '../../network/sync/sync.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { LogFollower } from './follower.ts'
 
+/** With the waits between them, the rounds give a silent friend five times `subjectAskMs`. */
+const roundsMax = 3
+
 interface Round {
   readonly isComplete: boolean
   /** The friends whose records this peer has now. */
@@ -34,11 +37,16 @@ export class ReadBarrier {
 
   /**
    * Like `pass`, but rejects with `ReadTimeout` unless `isEnough` accepts the friends whose records have arrived. Asks
-   * twice, because a pause of any peer can outlast one round.
+   * again while it has friends, because a pause or a restart's backlog can outlast a round.
    */
   async require(isEnough: (friends: readonly PeerId[]) => boolean): Promise<void> {
-    for (let round = 0; round < 2; round++) if (isEnough((await this.#join()).fetched)) return
     const { topic } = this.#follower.log
+    const isAlone = () => this.#sync.friends().length === 0
+    for (let round = 1; ; round++) {
+      if (isEnough((await this.#join()).fetched)) return
+      if (round === roundsMax) break
+      await this.#sync.until(() => isAlone() || isEnough(this.#sync.answered(topic)), limits.subjectAskMs)
+    }
     const sentence = `too few peers have sent their records of ${topic}: try again, or use another peer`
     throw new GrapevineError('ReadTimeout', sentence, { topic, waitingFor: [] })
   }

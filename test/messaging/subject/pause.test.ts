@@ -28,8 +28,8 @@ async function outcomeDuringPause(pauseMs) {
   return outcome
 }
 
-test('a session begins although the other peers pause for longer than one round of questions', async () => {
-  assert.is(await outcomeDuringPause(1.25 * limits.subjectAskMs), 'none')
+test('a session begins although the other peers pause for several rounds of questions', async () => {
+  for (const rounds of [1.25, 2.25, 4]) assert.is(await outcomeDuringPause(rounds * limits.subjectAskMs), 'none')
 })
 
 test('a session is refused while the other peers stay silent', async () => {
