@@ -60,6 +60,17 @@ test('a queue is paused, and a slip loses none of its messages', async (tools) =
   assert.equal([(await queue.stats()).ready, (await peer.queue('small').stats()).ready], [20, 10])
 })
 
+test('a seek to a time says how many unacknowledged records it skips', async (tools) => {
+  const { peer, page, go } = await alone(tools)
+  await peer.topic('orders').publishMany([{ value: 1 }, { value: 2 }, { value: 3 }])
+  await peer.topic('orders').group('billing', { from: 'earliest' }).status()
+  await go('groups/orders/billing')
+  await button(page, 'Seek…').click()
+  await page.getByLabel('Continue from').selectOption('time')
+  await page.getByLabel(/^Time in \w/).fill('2999-01-01T00:00:01')
+  await page.getByText('including at least 3 unacknowledged records').waitFor()
+})
+
 test('a search is fresh and counts each record once, and a malformed id is named', async (tools) => {
   const { peer, page, go } = await alone(tools)
   await peer.topic('orders').publishMany(Array.from({ length: 130 }, (_, n) => ({ value: `hit ${n}` })))

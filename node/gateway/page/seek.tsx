@@ -58,13 +58,21 @@ export function Seek({ name, lag, topic, needs }: SeekProps) {
       {to === 'latest' ? (
         <p>The group will skip {allOf(lag, 'unacknowledged record')}.</p>
       ) : (
-        <Redelivered topic={topic} since={since} />
+        <Redelivered topic={topic} since={since} lag={lag} />
       )}
     </Ask>
   )
 }
 
-function Redelivered({ topic, since }: { topic: string | undefined; since: number | undefined }) {
+function Redelivered({
+  topic,
+  since,
+  lag,
+}: {
+  topic: string | undefined
+  since: number | undefined
+  lag: number | undefined
+}) {
   const [found, setFound] = useState<ShownRecords>()
   useEffect(() => {
     if (topic === undefined) return undefined
@@ -79,14 +87,16 @@ function Redelivered({ topic, since }: { topic: string | undefined; since: numbe
       isOver = true
     }
   }, [topic, since])
-  const records =
-    found === undefined
-      ? 'All records from that position'
-      : `About ${many(found.endOffset - (found.records[0]?.offset ?? found.endOffset), 'record')}`
+  const after = found && found.endOffset - (found.records[0]?.offset ?? found.endOffset)
+  const records = after === undefined ? 'All records from that position' : `About ${many(after, 'record')}`
+  const skipped =
+    after !== undefined && lag !== undefined && lag > after
+      ? `including at least ${many(lag - after, 'unacknowledged record')}`
+      : 'even unacknowledged ones'
   return (
     <p>
       {records} will be delivered, including records that were already acknowledged.
-      {since !== undefined && ' Earlier records are skipped, even unacknowledged ones.'}
+      {since !== undefined && ` Earlier records are skipped, ${skipped}.`}
     </p>
   )
 }
