@@ -95,6 +95,18 @@ function twoPaths(name: string, way: 'in' | 'out', meshes: Shape['meshes']): Sha
   }
 }
 
+/** South is a site of two hubs, so its copies have a higher rank than those that the office sends to the shop. */
+const detour: Shape = {
+  name: 'detour through a site',
+  meshes: { office: 1, south: 1, shop: 2 },
+  links: [
+    { hub: 'shop', site: 'office', name: 'shop-office', in: ['log:sales'], out: [], isSpare: true },
+    { hub: 'office', site: 'south', name: 'office-south', in: [], out: ['log:sales'] },
+    { hub: 'shop', site: 'south', name: 'shop-south', in: ['log:sales'], out: [] },
+  ],
+  flows: [{ kind: 'log', name: 'sales', from: ['office', 'south'], to: ['south', 'shop'] }],
+}
+
 const diamond = { office: 1, north: 1, south: 1, shop: 1 }
 
 export const shortShapes: readonly Shape[] = [
@@ -103,6 +115,7 @@ export const shortShapes: readonly Shape[] = [
   star('small star', 1, [1, 1]),
   twoPaths('triangle to a site', 'out', { office: 1, south: 1, shop: 2 }),
   twoPaths('triangle to a hub', 'in', { office: 1, south: 1, shop: 2 }),
+  detour,
 ]
 
 /** Without `expectPeers`, the first peer would found a cluster of its own when it has lost its disk. */

@@ -33,8 +33,8 @@ export const linkMutants: Mutant[] = [
   {
     name: 'note-a-birth-too-many',
     file: 'node/messaging/forward/born-positions.ts',
-    find: 'rank}`, position })\n    positions.addFrom(0',
-    replace: 'rank}`, position: position + 1 })\n    positions.addFrom(0',
+    find: '{ rank, position } = birth',
+    replace: '[rank, position] = [birth.rank, birth.position + 1]',
     breaks: 'G1',
     workload: 'short-links',
     why: 'a log skips a record that no path has brought',

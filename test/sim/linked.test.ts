@@ -19,7 +19,7 @@ for (const [tier, own] of shares(test, seeds, 4))
       { deadlineMs: 180_000 },
     )
 
-for (const [tier, own] of shares(test, [1, 2, 3, 4, 5], 1))
+for (const [tier, own] of shares(test, [1, 2, 3, 4, 5, 6], 1))
   for (const seed of own)
     tier(
       `short seed ${seed} keeps each record and its schema through two paths and returning flows`,

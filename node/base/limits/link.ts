@@ -28,6 +28,9 @@ export const linkLimits = {
    */
   forwardRangesMin: 128,
   forwardRangesMax: 4_500,
+  /** A search for a record's copy reads stretches of this many records, and remembers the positions in this many. */
+  forwardStretchRecords: 1_024,
+  forwardStretchesMax: 16_384,
   /** The links of a hub, and the flows of a link in each direction. More fail with `InvalidOption`. */
   meshLinksMax: 5_000,
   meshLinkFlowsMax: 100,

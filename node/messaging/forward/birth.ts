@@ -37,6 +37,13 @@ export function secretAfter(text: string): string {
   return hash('sha256', text, 'base64url').slice(0, 16)
 }
 
+/** Names the record's first origin, and is the same after any number of descents. */
+export function familyOf({ secret, descents }: Birth): string {
+  let last = secret
+  for (let count = descents; count < limits.meshLinkDescentsMax; count++) last = secretAfter(last)
+  return last
+}
+
 /** An application may append a new record with the headers of an old one, and the new record is no duplicate. */
 function sealOf({ logId, time, value }: Copy): string {
   return crc32(`${logId} ${time}`, value?.length ? crc32(value) : 0).toString(36)

@@ -5,7 +5,7 @@
 import { limits } from '../../base/limits.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import type { Registers } from '../log/state/registers.ts'
-import { type Birth, secretAfter } from './birth.ts'
+import { type Birth, familyOf } from './birth.ts'
 import { Positions } from './positions.ts'
 
 /** The link that brings records. */
@@ -21,6 +21,8 @@ export interface Path {
  */
 export class Trail {
   readonly #stretches = new Map<string, { from: number; next: number }>()
+  /** By origin and partition of an earlier layout, a position from which that partition has no records. */
+  readonly absentFrom: Map<string, number> = new Map()
 
   /** Call this in the order of the records, and again for a batch that is repeated. */
   startOf({ secret, from, position }: Birth): number {
@@ -32,19 +34,27 @@ export class Trail {
   }
 }
 
+/** An `unsure` record may be stored although no range proves it. `born-copies.ts` then looks for it. */
+export type Verdict = 'stored' | 'unsure' | 'new'
+
 interface Family {
-  readonly positions: Positions
-  readonly register: string
-  /** The name of the origin, which is the same after any number of descents. */
   readonly name: string
+  /** The register with the stored ranges. */
+  readonly ranges: string
+  /** The register with each link's highest position. Many small ranges must not displace these. */
+  readonly marks: string
 }
+
+/** The names of two marks beside those of the links: of all links together, and a flag that there are several. */
+const anyLink = 'any'
+const severalLinks = 'several'
 
 export class BornPositions {
   readonly #registers: Pick<Registers, 'get'>
   readonly #path: Path
   readonly #families = new Map<string, Family>()
   readonly #read = new Map<string, Positions>()
-  readonly #changed = new Map<string, Positions>()
+  readonly #changed = new Set<string>()
 
   constructor(registers: Pick<Registers, 'get'>, path: Path) {
     this.#registers = registers
@@ -53,40 +63,61 @@ export class BornPositions {
 
   /**
    * A site may have learnt a secret from its hub and sent false positions back, but only with a higher rank than the
-   * real records have. So a position counts only against records of the same or a higher rank.
+   * real records have. So a range proves a position only to records of the same or a higher rank.
    */
-  has(birth: Birth): boolean {
+  verdictOn(birth: Birth, { isEarlierLayout = false } = {}): Verdict {
     const { position, isSought } = birth
-    const { positions, name } = this.#familyOf(birth)
+    const { name, ranges } = this.#familyOf(birth)
+    if (!this.hasReached(birth)) return 'new'
     // A seek asks for the link's own records again.
-    if (isSought && positions.has({ origin: `${name} ${this.#path.name}`, position })) return false
+    if (isSought && this.#isMarked(birth, this.#path.name, position)) return 'new'
     for (let rank = 0; rank <= birth.rank; rank++)
-      if (positions.has({ origin: `${name} ${rank}`, position })) return true
-    return false
+      if (this.#positionsIn(ranges).has({ origin: `${name} ${rank}`, position })) return 'stored'
+    // A link's own positions drop its repeats, but only within one layout.
+    return this.#isOnlyPath(birth) && !isEarlierLayout ? 'new' : 'unsure'
+  }
+
+  /** Whether any link has brought this or a later record of the origin. */
+  hasReached(birth: Birth): boolean {
+    return this.#isMarked(birth, anyLink, birth.position)
   }
 
   /** The path has brought all records of the origin from `since` on. */
   add(birth: Birth, since: number): void {
     const { rank, position } = birth
-    const { positions, register, name } = this.#familyOf(birth)
-    positions.addFrom(since, { origin: `${name} ${rank}`, position })
-    positions.addFrom(0, { origin: `${name} ${this.#path.name}`, position })
-    this.#changed.set(register, positions)
+    const { name, ranges, marks } = this.#familyOf(birth)
+    const flags = this.#isOnlyPath(birth) ? [] : [severalLinks]
+    this.#positionsIn(ranges).addFrom(since, { origin: `${name} ${rank}`, position })
+    for (const mark of [anyLink, this.#path.name, ...flags])
+      this.#positionsIn(marks).addFrom(0, { origin: `${name} ${mark}`, position })
+    this.#changed.add(ranges).add(marks)
   }
 
   /** All links share these registers, so no link may make a register too large. */
   changes(): [register: string, value: Uint8Array][] {
-    return Array.from(this.#changed, ([register, positions]) => [register, positions.encode(limits.forwardRangesMin)])
+    return Array.from(this.#changed, (name) => [name, this.#positionsIn(name).encode(limits.forwardRangesMin)])
   }
 
-  #familyOf({ secret, descents }: Birth): Family {
-    return getOrAdd(this.#families, `${secret} ${descents}`, () => {
-      let last = secret
-      for (let count = descents; count < limits.meshLinkDescentsMax; count++) last = secretAfter(last)
-      const register = `born/${last[0]}`
-      const positions = getOrAdd(this.#read, register, () => new Positions(this.#registers.get(register)?.value))
+  #isOnlyPath(birth: Birth): boolean {
+    if (!this.#isMarked(birth, anyLink)) return true
+    return this.#isMarked(birth, this.#path.name) && !this.#isMarked(birth, severalLinks)
+  }
+
+  #isMarked(birth: Birth, mark: string, position = 0): boolean {
+    const { name, marks } = this.#familyOf(birth)
+    return this.#positionsIn(marks).has({ origin: `${name} ${mark}`, position })
+  }
+
+  #positionsIn(register: string): Positions {
+    return getOrAdd(this.#read, register, () => new Positions(this.#registers.get(register)?.value))
+  }
+
+  #familyOf(birth: Birth): Family {
+    return getOrAdd(this.#families, `${birth.secret} ${birth.descents}`, () => {
+      const family = familyOf(birth)
       // When the log grows, a key moves to a partition whose ranges may cover it.
-      return { positions, register, name: `${last}/${this.#path.partitions}` }
+      const name = `${family}/${this.#path.partitions}`
+      return { name, ranges: `born/${family[0]}`, marks: `reached/${family[0]}` }
     })
   }
 }

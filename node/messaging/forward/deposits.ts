@@ -12,7 +12,6 @@ import { recordSize } from '../../base/wire/body.ts'
 import { getOrAdd } from '../../base/wire/maps.ts'
 import { logTopicOf } from '../../base/wire/topic.ts'
 import type { LogQueues } from '../lending/log-queues.ts'
-import { partitionOfKey } from '../log/access/key-hash.ts'
 import type { LogEntry } from '../log/catalog/entries.ts'
 import type { LogContext } from '../log/context.ts'
 import type { Append, LeaderCall, Replica } from '../log/contract.ts'
@@ -25,6 +24,7 @@ import { preparing, type Store } from './destination.ts'
 import type { Outcome } from './forwarder.ts'
 import { batchesOf, decodeParcels, encodeParcels, type Parcel, sizeOf } from './parcel.ts'
 import { Positions } from './positions.ts'
+import { partitionIn, SecondPaths, type StartOf } from './second-paths.ts'
 
 export interface Depositor {
   /** Names the flow. Each flow has its own positions, so one flow cannot make a destination drop another's messages. */
@@ -35,27 +35,36 @@ export interface Depositor {
   readonly path?: Path | undefined
 }
 
+/** Complete when the leader has committed the batch. */
+interface Answer {
+  count: number
+  closure?: string
+}
+
 /** A leader on another peer gets the parcels as `data`. */
-const depositCall: LeaderCall<
-  Depositor & { parcels?: readonly Parcel[]; data?: Uint8Array[] },
-  { count: number; closure?: string }
-> = {
+const depositCall: LeaderCall<Depositor & { parcels?: readonly Parcel[]; data?: Uint8Array[] }, Answer> = {
   name: 'deposit',
 }
 
 const registerPrefix = 'forwarded/'
 const birthHeader = Buffer.from(linkHeaders.birth)
-const closures: Readonly<Record<string, string>> = { terminated: 'is terminated', disk: 'is low on disk space' }
+const closures: Readonly<Record<string, string>> = {
+  terminated: 'is terminated',
+  disk: 'is low on disk space',
+  grown: 'has new partitions',
+}
 
 type Context = LogContext & { readonly queues: LogQueues; readonly hooks: Pick<LogHooks, 'append'> }
 
 export class Deposits {
   readonly #logs: Context
+  readonly #paths: SecondPaths
   /** Each leadership appends as one publisher. */
   readonly #publishers = new WeakMap<object, { readonly id: string; next: number }>()
 
-  constructor(logs: Context) {
+  constructor(logs: Context, { startOf }: StartOf) {
     this.#logs = logs
+    this.#paths = new SecondPaths(logs, { startOf, recordsOf: (entry, parcels) => this.#recordsOf(entry, parcels) })
     logs.calls.serve(depositCall, (replica, { data, parcels = [], ...depositor }) => {
       return this.#answer(replica, depositor, data?.[0] === undefined ? parcels : decodeParcels(data[0]))
     })
@@ -70,17 +79,8 @@ export class Deposits {
     return preparing(check, (parcels) => this.#deposit(topic, depositor, parcels, `queue ${name}`))
   }
 
-  /**
-   * A key chooses its partition, unless the producer chose another among as many partitions. A record without a key
-   * keeps the number of its partition, as far as that exists.
-   */
   inLog(entry: LogEntry, depositor: Depositor, trail?: Trail): Store {
     const { id, name, partitions } = entry
-    const partitionOf = ({ key, exact, birth, partition = 0 }: Parcel) => {
-      const bytes = exact === undefined ? key : exact.key === null ? undefined : Buffer.from(exact.key, 'latin1')
-      const isPlaced = bytes === undefined || birth?.placedAmong === partitions
-      return isPlaced ? (birth?.partition ?? partition) % partitions : partitionOfKey(bytes, entry)
-    }
     let last: [origin: string | undefined, named: string] = [undefined, '']
     const check = (parcel: Parcel) => {
       requireBlockSize(parcel)
@@ -92,10 +92,11 @@ export class Deposits {
       return this.#isTombstone(entry, parcel) ? named : this.#checked(name, named)
     }
     return preparing(check, async (parcels) => {
+      const stored = trail && (await this.#paths.storedBeforeGrowth(entry, depositor.name, trail, parcels))
+      const others = stored?.size ? parcels.filter((parcel) => !stored.has(parcel)) : parcels
+      const groups = Map.groupBy(others, (parcel) => partitionIn(entry, parcel))
       const outcomes = await Promise.all(
-        Array.from(Map.groupBy(parcels, partitionOf), ([number, part]) =>
-          this.#deposit(logTopicOf(id, number), depositor, part, `log ${name}`),
-        ),
+        Array.from(groups, ([number, part]) => this.#deposit(logTopicOf(id, number), depositor, part, `log ${name}`)),
       )
       const problem = outcomes.find((outcome) => outcome.problem !== undefined)?.problem
       return { count: problem === undefined ? parcels.length : 0, problem }
@@ -128,7 +129,30 @@ export class Deposits {
     return { count: stored }
   }
 
-  async #answer(replica: Replica, { name, isOrdered, path }: Depositor, parcels: readonly Parcel[]) {
+  async #answer(replica: Replica, depositor: Depositor, parcels: readonly Parcel[]): Promise<Answer | undefined> {
+    const { path } = depositor
+    const answer = await (path === undefined
+      ? this.#append(replica, depositor, parcels, new Set())
+      : this.#paths.inTurn(replica, async (entry, copies) => {
+          const { leadership } = replica
+          // The records could reach a new partition at the same time, by another path.
+          if (path.partitions < entry.partitions) return { count: 0, closure: 'grown' }
+          const stored = await this.#paths.storedIn(replica, entry, { path, copies }, parcels)
+          if (stored === undefined || replica.leadership !== leadership) return undefined
+          return this.#append(replica, depositor, parcels, stored)
+        }))
+    // A known position may be uncommitted too.
+    if (answer !== undefined) await new Promise<void>((resolve) => replica.confirm(resolve))
+    return answer
+  }
+
+  /** Leaves out the parcels that the flow has stored, and those that another path has `stored`. */
+  async #append(
+    replica: Replica,
+    { name, isOrdered, path }: Depositor,
+    parcels: readonly Parcel[],
+    stored: ReadonlySet<Parcel>,
+  ): Promise<Answer | undefined> {
     const { queues, hooks, entries, me } = this.#logs
     const isQueue = queues.catalog.byTopic.has(replica.topic)
     const leader = isQueue ? queues.leaderOf(replica) : undefined
@@ -140,28 +164,33 @@ export class Deposits {
     const register = registerPrefix + name
     const positions = new Positions(replica.registers.get(register)?.value)
     const born = path && new BornPositions(replica.registers, path)
-    const fresh = parcels.filter((parcel) => !positions.has(parcel) && !(parcel.birth && born?.has(parcel.birth)))
-    let [taken, closure]: [number, string | undefined] = [0, undefined]
+    const fresh = parcels.filter((parcel) => !positions.has(parcel) && !stored.has(parcel))
+    const answer: Answer = { count: 0 }
+    const countUpTo = (taken: number): void => {
+      const next = fresh[taken]
+      answer.count = next === undefined ? parcels.length : parcels.indexOf(next)
+    }
     const onTaken = (count: number) => {
-      taken = isQueue ? count : fresh.length
+      const taken = isQueue ? count : fresh.length
+      countUpTo(taken)
       for (const parcel of fresh.slice(0, taken)) {
         positions.add(parcel, isOrdered)
         if (parcel.birth !== undefined) born?.add(parcel.birth, parcel.since ?? parcel.birth.from)
       }
       return new Map([[register, positions.encode()], ...(born?.changes() ?? [])])
     }
-    if (fresh.length > 0) {
-      const records = isQueue ? fresh : [{ value: this.#blockOf(entry, fresh) }]
-      const append = { ...this.#appendOf(leadership, records), hasBlocks: !isQueue, onTaken }
-      const onOutcomes: Parameters<LogHooks['append']>[2] = ([first]) => {
-        if (first !== undefined && 'closure' in first) closure = first.closure
-      }
-      if (!hooks.append(replica, append, onOutcomes, me)) return undefined
+    countUpTo(0)
+    if (fresh.length === 0) return answer
+    const block = () => encodeBlock(this.#recordsOf(entry, fresh), { first: 0, next: fresh.length })
+    const append = {
+      ...this.#appendOf(leadership, isQueue ? fresh : [{ value: block() }]),
+      hasBlocks: !isQueue,
+      onTaken,
     }
-    // A known position may be uncommitted too.
-    await new Promise<void>((resolve) => replica.confirm(resolve))
-    const next = fresh[taken]
-    return { count: next === undefined ? parcels.length : parcels.indexOf(next), closure }
+    const onOutcomes: Parameters<LogHooks['append']>[2] = ([first]) => {
+      if (first !== undefined && 'closure' in first) answer.closure = first.closure
+    }
+    return hooks.append(replica, append, onOutcomes, me) ? answer : undefined
   }
 
   #appendOf(leadership: object, records: readonly Append['items'][number]['record'][]): Append {
@@ -177,13 +206,13 @@ export class Deposits {
     return { publisher: publisher.id, floor, items }
   }
 
-  #blockOf(entry: LogEntry, parcels: readonly Parcel[]): Uint8Array {
+  #recordsOf(entry: LogEntry, parcels: readonly Parcel[]): BlockRecord[] {
     const now = Math.floor(this.#logs.clock.now())
     const bytesOf = (text: string | null) => (text === null ? null : Buffer.from(text, 'latin1'))
     const encoded = new Map<Parcel['headers'], BlockRecord['headers']>()
     const encode = (headers: Parcel['headers']) =>
       Object.entries(headers).map(([name, text]) => [Buffer.from(name), Buffer.from(text)] as const)
-    const records = parcels.map((parcel, offset): BlockRecord => {
+    return parcels.map((parcel, offset): BlockRecord => {
       const { key, headers, exact, birth, time = now } = parcel
       const value = this.#isTombstone(entry, parcel) ? null : parcel.value
       const shared = getOrAdd(encoded, headers, () => encode(headers))
@@ -199,7 +228,6 @@ export class Deposits {
           : own,
       }
     })
-    return encodeBlock(records, { first: 0, next: records.length })
   }
 }
 

@@ -12,12 +12,13 @@ import { queueGroup } from '../lending/settings.ts'
 import { checkLogOptions } from '../log/access/settings.ts'
 import type { LogHooks } from '../log/hooks.ts'
 import type { LogsOptions } from '../log/options.ts'
+import type { Partition } from '../log/replica/partition.ts'
 import { ReplicatedLogs } from '../log/replicated-logs.ts'
 import { LogBindings, type LogBindingsOptions } from '../log-binding/bindings.ts'
 import { type DeadLetterParts, LogGroups } from '../log-group/groups.ts'
 import { groupsIn } from '../log-progress/members.ts'
 import { firstNeededIn } from '../log-progress/needs.ts'
-import { Progress } from '../log-progress/progress.ts'
+import { Progress, progressPrefix } from '../log-progress/progress.ts'
 import { committedProgress } from '../log-progress/progress-store.ts'
 import { Sharing } from '../log-sharing/sharing.ts'
 import { codecOf } from '../topic/codec.ts'
@@ -42,7 +43,7 @@ export class Logs extends ReplicatedLogs {
     neededHere: firstNeededIn,
     neededElsewhere: (entry, topic) => this.groups.neededElsewhere(entry, topic),
     finishedIn: ({ registers }) => committedProgress(registers, queueGroup) ?? new Progress({ offset: 0 }),
-    groupsIn,
+    groupsIn: listedGroupsIn,
     onReport: (...report) => this.groups.coordinator.onReport(...report),
     onNotice: (topic) => this.groups.onMembersChanged(topic),
     onLog: (id, entry) => this.queues.onLog(id, entry),
@@ -58,7 +59,7 @@ export class Logs extends ReplicatedLogs {
     super(options)
     this.groups = new LogGroups(this, options)
     this.queues = new LogQueues(this, options.queueHost, options.topicRegistry)
-    this.deposits = new Deposits(this)
+    this.deposits = new Deposits(this, { startOf: (copy: Partition, time) => this.reads.startOf(copy, time) })
     this.bindings = new LogBindings({ ...options, me: options.host.id, logs: this })
   }
 
@@ -101,4 +102,11 @@ export class Logs extends ReplicatedLogs {
     await this.queues.close()
     await super.close()
   }
+}
+
+/** A seek creates a group's progress before the group has had a member. */
+function listedGroupsIn(registers: Iterable<string>): string[] {
+  const names = [...registers]
+  const started = names.flatMap((name) => (name.startsWith(progressPrefix) ? name.slice(progressPrefix.length) : []))
+  return [...new Set([...groupsIn(names), ...started])].filter((group) => group !== queueGroup)
 }

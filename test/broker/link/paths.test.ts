@@ -105,6 +105,74 @@ test('a long backlog with transactions is stored once in a log with more partiti
     assert.is((await recordsOf(north, 'payments')).length, 300)
   }))
 
+const keyed = (peer, values) =>
+  peer.log('payments').appendMany(values.map((value) => ({ value, key: `key ${value % 500}` })))
+const sorted = (values) => values.toSorted((a, b) => a - b)
+
+test('a record that took a detour through a site is stored once when it comes directly', () =>
+  linked({ site: { isHub: true } }, async (world, [shop], [office]) => {
+    const south = await world.addPeer({ cluster: 'south' })
+    await link(world, office, south, { out: flows }, 'office-south')
+    await link(world, shop, south, { in: flows }, 'shop-south')
+    await append(office, numbers(3_000))
+    assert.equal(await settled(world, shop), numbers(3_000))
+    await link(world, shop, office, { in: flows }, 'shop-office')
+    await append(office, numbers(10, 3_000))
+    assert.equal(await settled(world, shop), numbers(3_010))
+    await south.crash()
+    await append(office, [3_010])
+    assert.equal(await settled(world, shop), numbers(3_011))
+  }))
+
+test('a record is stored once although every log on its way has another number of partitions', () =>
+  linked({}, async (world, [office], [shop]) => {
+    await shop.log('payments', { partitions: 2 }).create()
+    await office.log('payments').create()
+    await keyed(office, numbers(3_000))
+    for (const [name, partitions] of [
+      ['north', 3],
+      ['south', 5],
+    ]) {
+      const hub = await world.addPeer({ cluster: name, isHub: true })
+      await hub.log('payments', { partitions }).create()
+      await link(world, office, hub, { out: flows }, name)
+      await world.sleep(5_000)
+      await link(world, hub, shop, { out: flows }, `shop-${name}`)
+      assert.equal(sorted(await settled(world, shop)), numbers(3_000))
+    }
+    await keyed(office, numbers(1_000, 3_000))
+    assert.equal(sorted(await settled(world, shop)), numbers(4_000))
+  }))
+
+test('a late path finds the records that the log stored before it grew', () =>
+  diamond('out', async (world, { office, south, shop }) => {
+    await south.crash()
+    for (const [turn, partitions] of [2, 5].entries()) {
+      await keyed(office, numbers(100, 100 * turn))
+      await world.sleep(5_000)
+      await shop.log('payments').grow(partitions)
+    }
+    await south.restart()
+    assert.equal(sorted(await settled(world, shop)), numbers(200))
+    await Promise.all([keyed(office, numbers(100, 200)), shop.log('payments').grow(7)])
+    assert.equal(sorted(await settled(world, shop)), numbers(300))
+  }))
+
+test('a late path brings no older value of a key into a compacted log', () =>
+  diamond('out', async (world, { office, north, south, shop }) => {
+    await office.log('payments').configure({ compact: true })
+    await shop.log('payments').configure({ compact: true })
+    await shop.crash()
+    await keyed(office, [0, 1, 500])
+    await world.sleep(5_000)
+    await north.log('payments').trim({ before: 2 })
+    await south.crash()
+    await shop.restart()
+    assert.equal(await settled(world, shop), [500])
+    await south.restart()
+    assert.equal(await settled(world, shop), [500, 1])
+  }))
+
 test("a site that receives another site's records cannot make any cluster skip the next ones", ({ use }) => {
   const { incoming, outgoing } = Crossing.prototype
   use(() => Object.assign(Crossing.prototype, { incoming, outgoing }))
