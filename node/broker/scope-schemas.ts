@@ -65,9 +65,9 @@ const deleteOptions = z.strictObject({
   permanent: z.boolean().optional().describe('takes true or false'),
 })
 
-/** The methods reject with `BrokerError` if the user lacks a permission. `NamespaceSchemas` has their other errors. */
 const decodeOptions = z.strictObject({ isKey: z.boolean().optional().describe('takes true or false') })
 
+/** The methods reject with `BrokerError` if the user lacks a permission. `NamespaceSchemas` has their other errors. */
 export class ScopeSchemas {
   readonly #schemas: NamespaceSchemas
   readonly #mesh: MeshSchemas
