@@ -73,6 +73,8 @@ export interface InventoryQueue extends InventoryItem {
   /** The stored name of the queue's dead-letter queue. `deadLetters` is the same as `QueueStats.dead`. */
   deadLetterQueue: string | undefined
   deadLetters: number
+  /** Set if new dead letters go to an exchange or are discarded, and so are not counted. */
+  keepsNoDeadLetters?: true
   holdsDeadLetters: boolean
   isPaused: boolean
   /** True for a durable queue that has lost its majority. */

@@ -136,6 +136,7 @@ export class Merger {
           row ?? (isEmpty ? { ready: 0, inFlight: 0, delayed: 0, bytes: 0 } : {})
         const deadLetterQueue = row?.deadLetter ?? queues.settingsNamed(name).deadLetter
         const dead = rowOf(deadLetterQueue)
+        const keepsNone = catalog.rulesOf(name)?.deadLetter !== undefined || queues.settingsNamed(name).dropDead
         return {
           namespace: namespaceOf(name),
           name: catalog.nameOf(name),
@@ -145,6 +146,7 @@ export class Merger {
           ...(row?.isEstimate && { isEstimate: true }),
           deadLetterQueue,
           deadLetters: dead === undefined ? 0 : dead.ready + dead.inFlight + dead.delayed,
+          ...(keepsNone && { keepsNoDeadLetters: true }),
           holdsDeadLetters: catalog.kindsOf(name).includes('dead-letters'),
           isPaused: catalog.rulesOf(name)?.paused === true,
           isOffline: log !== undefined && row === undefined && logs.isOffline(log.topic),

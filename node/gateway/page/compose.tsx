@@ -6,6 +6,7 @@ import { useState } from 'preact/hooks'
 import { textIn, useSubmit } from './forms.tsx'
 import { may, type Needs } from './may.ts'
 import { Failure } from './parts.tsx'
+import { useHasMajority } from './state.ts'
 import { many } from './text.ts'
 
 export interface Content {
@@ -27,7 +28,7 @@ export function Compose({ verb, noun, needs, children, send }: ComposeProps) {
   const { submit, failure, isBusy } = useSubmit(async (form) =>
     send({ value, headers: headersIn(textIn(form, 'headers')) }, form),
   )
-  if (!may(needs)) return null
+  if (!useHasMajority() || !may(needs)) return null
   return (
     <details class="compose">
       <summary>

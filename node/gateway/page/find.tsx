@@ -1,7 +1,7 @@
 /** The search field for anything in the cluster, and its results. */
 import { findIn, linkTo, place } from './address.ts'
 import { sourceLinkOf } from './consumers.tsx'
-import { textIn } from './forms.tsx'
+import { Choice, namedOptions, textIn } from './forms.tsx'
 import { seesCluster } from './me.ts'
 import { Empty, Loading, NamespaceTag, Title } from './parts.tsx'
 import { useExchanges, useInventory, useLinks } from './state.ts'
@@ -63,6 +63,30 @@ export function Find() {
           ]}
         />
       )}
+      <Elsewhere text={text} />
+    </>
+  )
+}
+
+/** A job's id is unique only within its queue, and only a filter finds retained messages. */
+function Elsewhere({ text }: { text: string }) {
+  const queues = useInventory()?.queues.flatMap(({ storedName, isTemporary }) => (isTemporary ? [] : storedName))
+  const findJob = (event: SubmitEvent) => {
+    event.preventDefault()
+    const queue = textIn(new FormData(event.currentTarget as HTMLFormElement), 'queue')
+    location.hash = `${linkTo('queues', queue, 'jobs')}?${new URLSearchParams({ job: text })}`
+  }
+  return (
+    <>
+      {!!queues?.length && (
+        <form class="filter" onSubmit={findJob}>
+          <Choice label="Or a job with this id, in queue" name="queue" options={namedOptions(queues)} />
+          <button type="submit">Find the job</button>
+        </form>
+      )}
+      <a href={`${linkTo('subjects', 'retained')}?${new URLSearchParams({ filter: text })}`}>
+        Retained messages of this subject
+      </a>
     </>
   )
 }

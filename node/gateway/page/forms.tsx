@@ -7,7 +7,7 @@ import { get } from './api.ts'
 import { may, type Needs } from './may.ts'
 import { hasAny } from './me.ts'
 import { Failure } from './parts.tsx'
-import { refresh, say, usePolled } from './state.ts'
+import { refresh, say, useHasMajority, usePolled } from './state.ts'
 import { nameText } from './stored-name.ts'
 import { count, messageOf } from './text.ts'
 
@@ -47,12 +47,16 @@ interface AskProps extends DialogProps {
   /** The request that the action makes. A user who may not make it gets no button. */
   needs: Needs
   isDisabled?: boolean
+  /** Without a majority, the peer takes only the requests that repair the cluster. */
+  isForRepair?: boolean
 }
 
 /** A button that opens a dialog. The action runs only when the user confirms it there. */
-export function Ask({ label, needs, isDisabled, ...dialog }: AskProps) {
+export function Ask({ label, needs, isDisabled, isForRepair, ...dialog }: AskProps) {
   const [isOpen, setOpen] = useState(false)
-  if (!may(needs)) return null
+  const isPossible = useHasMajority() || isForRepair
+  // An open dialog keeps what the user has typed.
+  if (!may(needs) || !(isPossible || isOpen)) return null
   return (
     <>
       <button type="button" onClick={() => setOpen(true)} disabled={isDisabled}>
@@ -99,7 +103,7 @@ interface SettingsProps {
 export function SettingsForm({ needs, act, lossOf, children }: SettingsProps) {
   const [loss, setLoss] = useState<string>()
   const { submit, failure, isBusy } = useSubmit(act, () => setLoss(undefined))
-  const isAllowed = may(needs)
+  const isAllowed = useHasMajority() && may(needs)
   const onSubmit = (event: SubmitEvent) => {
     const found = loss === undefined ? lossOf?.(new FormData(event.currentTarget as HTMLFormElement)) : undefined
     if (found === undefined) return submit(event)

@@ -34,7 +34,12 @@ export function Group({ topic, name }: { topic: string; name: string }) {
         {group !== undefined &&
           (owner ?? (
             <>
-              <Seek name={name} lag={group.lag} topic={topic} needs={['/v1/group/seek', refOf(group)]} />
+              <Seek
+                name={name}
+                lag={group.lag}
+                parts={[{ path: '/v1/records', query: { topic }, lag: group.lag }]}
+                needs={['/v1/group/seek', refOf(group)]}
+              />
               <Change group={group} />
               <DeleteGroup name={name} from={topic} lag={group.lag} needs={['/v1/group/delete', refOf(group)]} />
             </>

@@ -71,6 +71,7 @@ export function Recover({ log }: { log: string }) {
       title={`Recover ${nameText(log)}`}
       verb="Recover the log"
       needs={isAdministrator()}
+      isForRepair
       isDanger
       act={recover}
     >

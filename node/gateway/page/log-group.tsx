@@ -26,6 +26,9 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
   const owner = ownerOf(name, useLinks())
   const kafkaConsumers = name.startsWith('kafka:') ? (group?.members?.length ?? 0) : 0
   const consumers = [...new Set(group?.members?.map(({ peer }) => peer))]
+  const parts = (group?.partitions ?? []).map(
+    ({ partition, lag }) => ({ path: '/v1/log/records', query: { log, partition: String(partition) }, lag }) as const,
+  )
   return (
     <>
       <Title
@@ -39,7 +42,9 @@ export function LogGroup({ log, name }: { log: string; name: string }) {
         {group !== undefined &&
           (owner ?? (
             <>
-              {kafkaConsumers === 0 && <Seek name={name} lag={group.lag} needs={['/v1/log/group/seek', ref]} />}
+              {kafkaConsumers === 0 && (
+                <Seek name={name} lag={group.lag} parts={parts} needs={['/v1/log/group/seek', ref]} />
+              )}
               <DeleteGroup
                 name={name}
                 from={log}

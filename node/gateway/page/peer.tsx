@@ -192,6 +192,7 @@ export function Remove({ member: { id, state, isRemoving }, isSelf }: { member: 
   return (
     <Ask
       needs={isAdministrator()}
+      isForRepair
       label={isRemoving ? 'Finish the removal…' : 'Remove from the cluster…'}
       title={`Remove ${label}`}
       verb="Remove the peer"

@@ -42,11 +42,13 @@ export function Queues() {
             {
               head: 'Dead letters',
               by: ({ deadLetters }) => deadLetters,
-              cell: ({ storedName, deadLetters }) =>
+              cell: ({ storedName, deadLetters, keepsNoDeadLetters }) =>
                 deadLetters ? (
                   <a class="bad" href={linkTo('queues', storedName, 'dead')}>
                     {known(deadLetters)}
                   </a>
+                ) : keepsNoDeadLetters ? (
+                  <a href={linkTo('queues', storedName, 'dead')}>not kept</a>
                 ) : (
                   known(deadLetters)
                 ),

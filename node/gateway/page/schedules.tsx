@@ -6,12 +6,10 @@ import { Ask, Choice, namedOptions, textIn, useOwnNamespaces } from './forms.tsx
 import { may } from './may.ts'
 import { isAdministrator } from './me.ts'
 import { Empty, Loading, Named, Title } from './parts.tsx'
-import { useInventory, usePolled } from './state.ts'
+import { useInventory, useSchedules } from './state.ts'
 import { nameText } from './stored-name.ts'
 import { Table } from './table.tsx'
 import { exactDuration, when } from './text.ts'
-
-const useSchedules = () => usePolled<ScheduleSummary[]>('/v1/schedules', 4_000)
 
 export function Schedules() {
   const schedules = useSchedules()

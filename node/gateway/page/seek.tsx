@@ -1,22 +1,27 @@
 /** The dialog that moves a group on a topic or a log to another position. */
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { ShownRecords } from '../http/search.ts'
 import { get, post } from './api.ts'
 import { Ask } from './forms.tsx'
-import { allOf, many } from './text.ts'
+import { useLoaded } from './state.ts'
+import { allOf, many, sum } from './text.ts'
+
+/** The topic, or one partition of the log, with the request that lists its records. */
+interface Part {
+  path: '/v1/records' | '/v1/log/records'
+  query: Record<string, string>
+  lag: number | undefined
+}
 
 interface SeekProps {
   name: string
   lag: number | undefined
-  /**
-   * The topic that the group reads. If it is set, the dialog shows how many records will be delivered after the seek.
-   */
-  topic?: string
+  parts: readonly Part[]
   /** With the field `to`, this request moves the group. */
   needs: readonly [path: string, body: object]
 }
 
-export function Seek({ name, lag, topic, needs }: SeekProps) {
+export function Seek({ name, lag, parts, needs }: SeekProps) {
   const [to, setTo] = useState('earliest')
   const [time, setTime] = useState('')
   const since = to === 'time' && time !== '' ? new Date(time).getTime() : undefined
@@ -58,41 +63,23 @@ export function Seek({ name, lag, topic, needs }: SeekProps) {
       {to === 'latest' ? (
         <p>The group will skip {allOf(lag, 'unacknowledged record')}.</p>
       ) : (
-        <Redelivered topic={topic} since={since} lag={lag} />
+        <Redelivered parts={parts} since={since} />
       )}
     </Ask>
   )
 }
 
-function Redelivered({
-  topic,
-  since,
-  lag,
-}: {
-  topic: string | undefined
-  since: number | undefined
-  lag: number | undefined
-}) {
-  const [found, setFound] = useState<ShownRecords>()
-  useEffect(() => {
-    if (topic === undefined) return undefined
-    let isOver = false
-    const query = new URLSearchParams({ topic, max: '1', ...(since && { time: String(since) }) })
-    get<ShownRecords>(`/v1/records?${query}`).then(
-      (first) => !isOver && setFound(first),
-      // The dialog works without its estimate.
-      () => undefined,
-    )
-    return () => {
-      isOver = true
-    }
-  }, [topic, since])
-  const after = found && found.endOffset - (found.records[0]?.offset ?? found.endOffset)
-  const records = after === undefined ? 'All records from that position' : `About ${many(after, 'record')}`
-  const skipped =
-    after !== undefined && lag !== undefined && lag > after
-      ? `including at least ${many(lag - after, 'unacknowledged record')}`
-      : 'even unacknowledged ones'
+function Redelivered({ parts, since }: { parts: readonly Part[]; since: number | undefined }) {
+  const recordsAfter = async ({ path, query }: Part): Promise<number> => {
+    const asked = { ...query, max: '1', ...(since && { time: String(since) }) }
+    const { records, endOffset } = await get<Pick<ShownRecords, 'records' | 'endOffset'>>(path, asked)
+    return endOffset - (records[0]?.offset ?? endOffset)
+  }
+  // The dialog works without its estimate.
+  const { value: after } = useLoaded(`${parts.length} ${since}`, () => Promise.all(parts.map(recordsAfter)))
+  const records = after?.length ? `About ${many(sum(after), 'record')}` : 'All records from that position'
+  const least = sum(parts.map(({ lag = 0 }, at) => Math.max(0, lag - (after?.[at] ?? lag))))
+  const skipped = least > 0 ? `including at least ${many(least, 'unacknowledged record')}` : 'even unacknowledged ones'
   return (
     <p>
       {records} will be delivered, including records that were already acknowledged.

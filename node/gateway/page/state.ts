@@ -9,6 +9,7 @@ import type {
   PeerStatus,
   PushStatus,
   QueueSummary,
+  ScheduleSummary,
 } from '../../base/types.ts'
 import type { LogsJson } from '../http/api/page.ts'
 import { ApiError, get, hasToken, identify } from './api.ts'
@@ -160,6 +161,7 @@ export const usePush = (queue: string) =>
   usePolled<{ push?: PushStatus }>(`/v1/queue/push?${new URLSearchParams({ queue })}`, 4_000)
 export const useExchanges = () => usePolled<ExchangeSummary[]>('/v1/exchanges')
 export const useLinks = () => usePolled<LinkSummary[]>('/v1/links', 4_000)
+export const useSchedules = () => usePolled<ScheduleSummary[]>('/v1/schedules', 4_000)
 export const useLogs = () => usePolled<LogsJson>('/v1/logs/status', 4_000)
 
 type Merge = ((now: unknown, before: unknown) => unknown) | undefined

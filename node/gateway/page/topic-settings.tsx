@@ -4,8 +4,8 @@ import { goTo } from './address.ts'
 import { post } from './api.ts'
 import { Ask, NumberField, numberIn, SettingsForm } from './forms.tsx'
 import { Failure, Loading } from './parts.tsx'
-import { useLoaded } from './state.ts'
-import { nameText } from './stored-name.ts'
+import { useInventory, useLinks, useLoaded, useSchedules } from './state.ts'
+import { nameText, splitName } from './stored-name.ts'
 import { allOf, bytes, exactDuration, many } from './text.ts'
 
 const day = 86_400_000
@@ -94,8 +94,7 @@ interface DeleteProps {
 
 const alsoDeleted = {
   topic: 'Its groups and subscriptions are deleted too.',
-  queue:
-    'Its bindings are deleted too. Its dead letters remain. Check first that no link, schedule or other queue sends to it.',
+  queue: 'Its bindings are deleted too. Its dead letters remain.',
   log: 'Its groups are deleted too.',
 }
 
@@ -121,6 +120,30 @@ export function Delete({ name, kind, records }: DeleteProps) {
       <p>
         This permanently deletes the {kind} and {all} on all peers. {alsoDeleted[kind]}
       </p>
+      <UsedBy name={name} kind={kind} />
     </Ask>
+  )
+}
+
+function UsedBy({ name, kind }: Omit<DeleteProps, 'records'>) {
+  const own = splitName(name)
+  const links = useLinks()?.filter(
+    ({ namespace, flows }) => namespace === own.namespace && flows.some(({ flow }) => flow === `${kind}:${own.name}`),
+  )
+  const schedules = useSchedules()?.filter(({ queue }) => kind === 'queue' && queue === name)
+  const sources = useInventory()?.queues.filter(
+    ({ deadLetterQueue, keepsNoDeadLetters }) => kind === 'queue' && deadLetterQueue === name && !keepsNoDeadLetters,
+  )
+  if (schedules === undefined || sources === undefined) return <Loading />
+  const users = [
+    ...(links ?? []).map((link) => `the link ${link.name}`),
+    ...schedules.map(({ id, name = id }) => `the schedule ${name}`),
+    ...sources.map(({ storedName }) => `the dead letters of ${nameText(storedName)}`),
+  ]
+  return (
+    <>
+      {users.length > 0 && <p class="bad">It is used by {users.join(', ')}.</p>}
+      {links === undefined && <p>Whether a link uses it is not known.</p>}
+    </>
   )
 }

@@ -25,9 +25,11 @@ function stylesInOneFile(): Plugin {
   }
 }
 
-/** force-graph needs these libraries only for curved links and automatic colours, which the console does not use. */
+/** force-graph needs these libraries only for what the console lacks: curves, automatic colours, other dimensions. */
 const stubs: Readonly<Record<string, string>> = {
   'bezier-js': 'export const Bezier = undefined',
+  'd3-binarytree': 'export const binarytree = undefined',
+  'd3-octree': 'export const octree = undefined',
   'd3-scale': 'export const scaleOrdinal = () => undefined',
   'd3-scale-chromatic': 'export const schemePaired = undefined',
   // It gets only colours such as `#01a2ff`, by which force-graph finds the node under the pointer.
