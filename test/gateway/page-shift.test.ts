@@ -226,6 +226,25 @@ test('a link is created, changed and locked out, and one field finds a client', 
   assert.equal(wrong, [])
 })
 
+test('a site accepts only the flows that its dialog lists', async (tools) => {
+  const { use, dir } = tools
+  const hub = await peerOf(use, { data: dir(), linkListen: ['/ip4/127.0.0.1/tcp/0'] })
+  const { invite } = await hub.links.invite('shop', { out: ['topic:prices'] })
+  const site = await peerOf(use, { data: dir(), link: [invite] })
+  const unaccepted = async () =>
+    (await site.links.list())[0]?.flows
+      .filter(({ problem }) => problem?.includes('not consented'))
+      .map(({ flow }) => flow)
+  const { page, go } = await open(tools, looks[0], [site])
+  await hub.links.configure('shop', { in: ['queue:orders'] })
+  await go('links/shop')
+  await rowOf(page, 'Flows', 'queue:orders').waitFor()
+  await ask(page, 'Accept the flows…', 'Accept')
+  await hub.links.configure('shop', { in: ['queue:orders', 'topic:salaries'] })
+  await rowOf(page, 'Flows', 'topic:salaries').waitFor()
+  assert.equal(await unaccepted(), ['topic:salaries'])
+})
+
 test('what an AMQP client has made is described truly, and leads to its connection', async (tools) => {
   const { peer, page, go, wrong } = await alone(tools)
   const { address } = tools.use(await serveAmqp({ peer, listen: '127.0.0.1:0' }))

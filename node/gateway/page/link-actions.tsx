@@ -34,9 +34,13 @@ async function invite(name: string, settings: object = {}): Promise<void> {
   issued.value = { name, ...(await post<LinkInvite>('/v1/links/invite', { name, ...settings })) }
 }
 
+function flowsTo(direction: 'in' | 'out', flows: LinkSummary['flows']): string[] {
+  return flows.flatMap((each) => (each.direction === direction ? each.flow : []))
+}
+
 function FlowFields({ flows = [], bytesPerSecond }: Partial<LinkSummary>) {
   const field = (direction: 'in' | 'out', label: string, placeholder: string) => {
-    const text = flows.flatMap((each) => (each.direction === direction ? each.flow : [])).join('\n')
+    const text = flowsTo(direction, flows).join('\n')
     return (
       <label>
         {label}, one per line <textarea name={direction} rows={3} placeholder={placeholder} defaultValue={text} />
@@ -110,8 +114,8 @@ export function LinkActions(link: LinkSummary) {
   }
   const inviteAgain = () => invite(name).then(() => `The link ${name} has a new invite.`)
   const accept = async () => {
-    await post('/v1/links/accept', { name, all: true })
-    return `This site accepts all flows of ${name}.`
+    await post('/v1/links/accept', { name, in: flowsTo('in', flows), out: flowsTo('out', flows) })
+    return `This site accepts the listed flows of ${name}.`
   }
   const remove = async () => {
     await post('/v1/links/delete', { name })
