@@ -55,7 +55,7 @@ export async function show(name: string, options: PlaceOptions): Promise<void> {
       ...(oldestAgeMs === undefined ? [] : [['oldest', durationText(oldestAgeMs)]]),
       ...consumers.map((each) => ['consumer', consumerText(each, peerText({ id: each.peer }))]),
       ...pushRows(push),
-      ...settingRows(Object.assign({}, stats.settings, rules)),
+      ...settingRows(Object.assign({}, stats.settings, push && { maxReceives: limits.pushAttempts }, rules)),
       ...bindings.map((binding) => [`bound to ${binding.exchange}`, matchText(binding) || '-']),
     ]
     await write(table(['QUEUE', name], rows))

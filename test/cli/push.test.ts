@@ -34,6 +34,7 @@ test(
     const [first, second] = endpoint.requests
     assert.equal([second.text, second.headers['webhook-id']], ['tea', first.headers['webhook-id']])
     assert.match(await output(show), /^pushed to +http:.*\/hook\npush +active$/m)
+    assert.match(await output(show), /^max receives +200$/m)
     await output(unpush)
     assert.not.match(await output(show), 'push')
   },
