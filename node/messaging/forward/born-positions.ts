@@ -54,7 +54,8 @@ export class BornPositions {
   readonly #path: Path
   readonly #families = new Map<string, Family>()
   readonly #read = new Map<string, Positions>()
-  readonly #changed = new Set<string>()
+  /** The added birth with the highest position in each family. */
+  readonly #highest = new Map<Family, Birth>()
 
   constructor(registers: Pick<Registers, 'get'>, path: Path) {
     this.#registers = registers
@@ -85,17 +86,21 @@ export class BornPositions {
   /** The path has brought all records of the origin from `since` on. */
   add(birth: Birth, since: number): void {
     const { rank, position } = birth
-    const { name, ranges, marks } = this.#familyOf(birth)
-    const flags = this.#isOnlyPath(birth) ? [] : [severalLinks]
-    this.#positionsIn(ranges).addFrom(since, { origin: `${name} ${rank}`, position })
-    for (const mark of [anyLink, this.#path.name, ...flags])
-      this.#positionsIn(marks).addFrom(0, { origin: `${name} ${mark}`, position })
-    this.#changed.add(ranges).add(marks)
+    const family = this.#familyOf(birth)
+    this.#positionsIn(family.ranges).addFrom(since, { origin: `${family.name} ${rank}`, position })
+    if (position > (this.#highest.get(family)?.position ?? -1)) this.#highest.set(family, birth)
   }
 
   /** All links share these registers, so no link may make a register too large. */
   changes(): [register: string, value: Uint8Array][] {
-    return Array.from(this.#changed, (name) => [name, this.#positionsIn(name).encode(limits.forwardRangesMin)])
+    const changed = new Set<string>()
+    for (const [{ name, ranges, marks }, birth] of this.#highest) {
+      const flags = this.#isOnlyPath(birth) ? [] : [severalLinks]
+      for (const mark of [anyLink, this.#path.name, ...flags])
+        this.#positionsIn(marks).addFrom(0, { origin: `${name} ${mark}`, position: birth.position })
+      changed.add(ranges).add(marks)
+    }
+    return Array.from(changed, (name) => [name, this.#positionsIn(name).encode(limits.forwardRangesMin)])
   }
 
   #isOnlyPath(birth: Birth): boolean {
