@@ -16,8 +16,9 @@ import type {
   PeerStatus,
   Shortfall,
   TopicStatus,
+  Way,
 } from './types.ts'
-import type { Batch } from './wire/head.ts'
+import type { Batch, SignedHead } from './wire/head.ts'
 
 export interface Timer {
   /** Cancels the timer. Calling this again has no effect. */
@@ -230,7 +231,11 @@ export interface Meter {
 
 export interface Tracer {
   /** Called when another peer's batch is on our disk. `from` is the connected peer that sent the batch. */
-  arrived(batch: Batch, from: PeerId, now: number): void
+  arrived(batch: Batch, from: PeerId, now: number, way: Way): void
+  /** Called for each body of a topic's batch that comes over the network, even if this peer has the batch already. */
+  received?(head: SignedHead, from: PeerId): void
+  /** Called when this peer begins to send one of its own batches of a topic. */
+  published?(batch: Batch): void
 }
 
 /** The state of a peer at one moment, for metrics. It contains only what the peer knows without asking other peers. */

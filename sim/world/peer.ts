@@ -273,7 +273,18 @@ export class SimPeer {
       web: simulatedWeb(this.world.time, this.world.endpoints, this.name),
       log: { info: () => undefined, warn: (details: unknown) => this.#onWarning(run, details) },
       isBusy: () => this.world.strain.pauses !== undefined,
-      tracer: { arrived: (batch) => this.onBatch?.(batch) },
+      tracer: this.#tracer(),
+    }
+  }
+
+  #tracer(): Tracer {
+    const observer = this.world.tracerOf?.(this)
+    return {
+      ...observer,
+      arrived: (batch, ...rest) => {
+        this.onBatch?.(batch)
+        observer?.arrived(batch, ...rest)
+      },
     }
   }
 

@@ -35,7 +35,7 @@ const real = {
 /** The machine's real clock. Use it only for reports. */
 export const realNow = real.now
 
-/** The time at which every simulation starts. The date (2023-11-14) is arbitrary. */
+/** The time at which a simulation starts by default. The date (2023-11-14) is arbitrary. */
 export const epoch = 1_700_000_000_000
 
 export class VirtualTime {
@@ -45,16 +45,22 @@ export class VirtualTime {
   readonly #scopes = new WeakMap<Actor, ReturnType<typeof AsyncLocalStorage.snapshot>>()
   /** The timers that came due while their actor was paused. */
   readonly #held = new Map<Actor, VirtualTimer[]>()
-  #now = epoch
+  readonly #startMs: number
+  #now: number
   #order = 0
   #installed = false
+
+  constructor(startMs = epoch) {
+    this.#startMs = startMs
+    this.#now = startMs
+  }
 
   now(): number {
     return this.#now
   }
 
   elapsed(): number {
-    return this.#now - epoch
+    return this.#now - this.#startMs
   }
 
   /** Runs `act` on behalf of `actor`. All timers and promises that result from `act` also belong to `actor`. */

@@ -3,6 +3,7 @@
  * replaces globals, so only one world can run at a time in a process.
  */
 
+import type { Tracer } from '../../node/base/ports.ts'
 import { limits } from '../../node/index.ts'
 import { catchBackground } from '../background.ts'
 import type { Strain } from '../plan.ts'
@@ -21,6 +22,8 @@ export interface WorldOptions {
   quality?: Partial<LinkQuality>
   strain?: Strain
   endpoints?: Endpoints | undefined
+  /** The date at the start, in ms since 1970. */
+  startMs?: number | undefined
 }
 
 /**
@@ -32,8 +35,8 @@ const turnsInRound = 256
 const usualQuality: LinkQuality = { delayMs: 5, jitterMs: 20, bytesPerSecond: 10e6 }
 
 export class World {
-  readonly time = new VirtualTime()
-  readonly locks = new SimLocks(this.time)
+  readonly time: VirtualTime
+  readonly locks: SimLocks
   readonly random: Rng
   readonly network: SimNetwork
   readonly peers: SimPeer[] = []
@@ -44,9 +47,13 @@ export class World {
   steps = 0
   /** Called with the errors of timer callbacks and background tasks. Without this handler, they end the run. */
   onError: ((error: unknown) => void) | undefined
+  /** Returns the tracer that observes the batches of a peer. */
+  tracerOf: ((peer: SimPeer) => Tracer) | undefined
   #failure: unknown
 
-  constructor({ seed, quality = {}, strain = {}, endpoints = {} }: WorldOptions) {
+  constructor({ seed, quality = {}, strain = {}, endpoints = {}, startMs }: WorldOptions) {
+    this.time = new VirtualTime(startMs)
+    this.locks = new SimLocks(this.time)
     this.endpoints = endpoints
     this.seed = seed
     this.strain = strain

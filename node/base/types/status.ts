@@ -218,6 +218,12 @@ export interface RecordStanding {
   done: boolean
 }
 
+/**
+ * How a record came to a peer. `pushed`: from its publisher. `forwarded`: from a friend, unrequested. `fetched`: after a
+ * friend had announced it. `repaired`: after a comparison with a friend, as after a network partition.
+ */
+export type Way = 'pushed' | 'forwarded' | 'fetched' | 'repaired'
+
 /** One peer's report on a record, as `Peer.why()` returns it. */
 export interface RecordSight {
   peer: PeerId

@@ -18,7 +18,7 @@ import type { Replicator, ReplicatorOptions } from './replicator.ts'
 
 export interface BroadcastOptions
   extends Omit<HeadGossipOptions, 'onAnnounced'>,
-    Pick<ReplicatorOptions, 'friends' | 'holdings' | 'pendingHeads'> {
+    Pick<ReplicatorOptions, 'friends' | 'holdings' | 'pendingHeads' | 'tracer'> {
   replicator: Replicator
 }
 
@@ -91,6 +91,7 @@ export class Broadcast {
   /** Handles an unrequested batch. `settle` decides whether gossip forwards it, and is undefined if it never does. */
   #onAnnounced(topic: TopicName, { head, body, isPatient }: AnnouncedBatch, source: PeerId, settle?: Settle): void {
     const { holdings, pendingHeads, replicator } = this.#options
+    if (body !== undefined) this.#options.tracer?.received?.(head, source)
     const held = holdings.get(topic)
     const isCarried = held?.mode === 'carry'
     const verdict = judgeHead(
@@ -114,7 +115,7 @@ export class Broadcast {
       case 'fetch':
         if (settle !== undefined) pendingHeads.add(head, settle)
         if (body === undefined || verdict === 'fetch') replicator.onHead(source, head)
-        else replicator.onBatch(source, { head, body }, isPatient)
+        else replicator.onBatch(source, { head, body }, isPatient, source === head.author ? 'pushed' : 'forwarded')
         break
       case 'fetch-only':
         settle?.(TopicValidatorResult.Ignore)

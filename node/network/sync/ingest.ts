@@ -5,7 +5,7 @@
  */
 
 import { limits } from '../../base/limits.ts'
-import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
+import type { FeedId, PeerId, TopicName, Way } from '../../base/types.ts'
 import { type Batch, headSigned, type SignedHead } from '../../base/wire/head.ts'
 import { isLogHead } from '../../base/wire/log-head.ts'
 import { isLogTopic } from '../../base/wire/topic.ts'
@@ -50,6 +50,7 @@ export interface Arrival {
   mayBegin: boolean
   /** Whether the author can do without an immediate confirmation. */
   isPatient: boolean
+  way: Way
   /** Whether the leader of a log has sent the batch on the log's own stream. */
   isFromLeader?: boolean
 }

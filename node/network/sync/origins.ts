@@ -1,12 +1,13 @@
 /** Remembers which friend delivered each recent batch, and when. `grapevine why` uses this to trace a record. */
 import { limits } from '../../base/limits.ts'
-import type { FeedId, PeerId } from '../../base/types.ts'
+import type { FeedId, PeerId, Way } from '../../base/types.ts'
 import type { Batch } from '../../base/wire/head.ts'
 
 export interface Arrived {
   from: PeerId
   /** When the batch was stored on our disk, in ms. */
   at: number
+  way: Way
 }
 
 /** Counts the batches, and their records, that one friend was the first to deliver since its link opened. */
@@ -23,9 +24,9 @@ export class BatchOrigins {
   #older = new Map<string, Arrived>()
   readonly #brought = new Map<PeerId, BroughtBatches>()
 
-  note({ head }: Batch, from: PeerId, at: number): void {
+  note({ head }: Batch, from: PeerId, at: number, way: Way): void {
     if (2 * this.#arrived.size >= limits.travelBatchesMax) [this.#older, this.#arrived] = [this.#arrived, new Map()]
-    this.#arrived.set(keyOf(head.feed, head.fields.seq), { from, at })
+    this.#arrived.set(keyOf(head.feed, head.fields.seq), { from, at, way })
     const before = this.#brought.get(from)
     // The sender is no longer linked, or the batch came by gossip from a peer that is not a friend.
     if (before === undefined) return

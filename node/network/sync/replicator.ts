@@ -2,8 +2,8 @@
 
 import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock } from '../../base/ports.ts'
-import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
+import type { Clock, Tracer } from '../../base/ports.ts'
+import type { FeedId, PeerId, TopicName, Way } from '../../base/types.ts'
 import type { FrameOf, FrontierEntry } from '../../base/wire/frame.ts'
 import type { Batch, SignedHead } from '../../base/wire/head.ts'
 import type { ForkProof } from '../../storage/feed/chain.ts'
@@ -21,6 +21,7 @@ import type { SyncEvents } from './sync.ts'
 
 export interface ReplicatorOptions extends Omit<SyncEvents, 'onConfirmed' | 'onCompared'> {
   clock: Clock
+  tracer: Tracer | undefined
   holdings: Holdings
   pendingHeads: PendingHeads
   friends: LinkedFriends
@@ -75,7 +76,10 @@ export class Replicator {
       knownHead: (topic, feed, seq) => pendingHeads.find(topic, feed, seq),
       onBatch: (topic, batch, source, mayBegin) => {
         const log = holdings.get(topic)?.log
-        if (log !== undefined) this.#ingest.offer(log, { batch, source, mayBegin, isPatient: false })
+        const { feed, fields } = batch.head
+        const way = pendingHeads.find(topic, feed, fields.seq) === undefined ? 'repaired' : 'fetched'
+        options.tracer?.received?.(batch.head, source)
+        if (log !== undefined) this.#ingest.offer(log, { batch, source, mayBegin, isPatient: false, way })
       },
     })
     this.#repair = new Repair({
@@ -119,18 +123,25 @@ export class Replicator {
     this.#offer(peer, head.fields.topic, { feed: head.feed, base: 1, last: head.fields.seq })
   }
 
-  onBatch(peer: PeerId, batch: Batch, isPatient: boolean): void {
+  onBatch(peer: PeerId, batch: Batch, isPatient: boolean, way: Way): void {
     const held = this.#options.holdings.get(batch.head.fields.topic)
     if (held?.mode !== 'carry') return
     // On a slow disk, unrequested batches must not fill the memory. Drop the body and fetch it later.
     if (this.#ingest.waitingBytes > limits.unaskedBytesMax) this.onHead(peer, batch.head)
-    else this.#ingest.offer(held.log, { batch, source: peer, mayBegin: false, isPatient })
+    else this.#ingest.offer(held.log, { batch, source: peer, mayBegin: false, isPatient, way })
   }
 
   /** Returns false, and does nothing, unless the batch simply continues its feed. */
   appendIfNext(leader: PeerId, batch: Batch): boolean {
     const held = this.#options.holdings.get(batch.head.fields.topic)
-    const arrival = { batch, source: leader, mayBegin: false, isPatient: false, isFromLeader: true }
+    const arrival: Arrival = {
+      batch,
+      source: leader,
+      mayBegin: false,
+      isPatient: false,
+      way: 'pushed',
+      isFromLeader: true,
+    }
     return held?.mode === 'carry' && this.#ingest.appendIfNext(held.log, arrival)
   }
 

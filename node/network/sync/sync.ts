@@ -87,7 +87,7 @@ export class Sync {
 
   constructor(options: SyncOptions) {
     this.#options = options
-    const { clock, events, host, random } = options
+    const { clock, events, host, random, tracer } = options
     const { onMisbehaved } = events
     this.#waiters = new ConditionWaiters(clock)
     this.#friends = new LinkedFriends({
@@ -107,7 +107,7 @@ export class Sync {
       this.#sinceRepairMs = 0
     })
     this.#pendingHeads = new PendingHeads(steady)
-    const shared = { friends: this.#friends, holdings: this.#holdings, pendingHeads: this.#pendingHeads }
+    const shared = { friends: this.#friends, holdings: this.#holdings, pendingHeads: this.#pendingHeads, tracer }
     this.#replicator = new Replicator({
       ...shared,
       ...events,
@@ -165,6 +165,7 @@ export class Sync {
    * not need an immediate confirmation.
    */
   sendToCarriers(batch: Batch, isPatient: boolean, recipients?: Recipients): ReadonlySet<PeerId> {
+    this.#options.tracer?.published?.(batch)
     return this.#broadcast.sendToCarriers(batch, isPatient, recipients)
   }
 
@@ -369,11 +370,11 @@ export class Sync {
     this.#pendingHeads.onStored(topic, feed, seq)
     let bytes = 0
     const now = clock.now()
-    for (const { batch, source, isFromLeader } of arrivals) {
+    for (const { batch, source, way, isFromLeader } of arrivals) {
       bytes += batch.body.length + batch.head.bytes.length
-      if (!isFromLeader) this.origins.note(batch, source, now)
+      if (!isFromLeader) this.origins.note(batch, source, now, way)
       meter?.arrived(now - batch.head.fields.time)
-      tracer?.arrived(batch, source, now)
+      tracer?.arrived(batch, source, now, way)
     }
     this.#replicator.fetch.onStored(topic, feed, bytes, seq)
     this.#waiters.check(topic)
