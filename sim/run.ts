@@ -18,10 +18,12 @@ import { Faults } from './fault/faults.ts'
 import { beginFault, type FaultEvent } from './fault/kinds.ts'
 import { SimulatedPeers } from './fault/simulated.ts'
 import { Fleet } from './fleet.ts'
-import { type FaultNote, History, type PeerNote } from './history.ts'
+import { History } from './history.ts'
 import { removeWipedPeers } from './operator.ts'
 import type { Plan } from './plan.ts'
-import { type Activity, activityOf, type Histograms, histogramsOf } from './report/gather.ts'
+import { type Activity, activityOf, type Histograms, histogramsOf, withFaults } from './report/gather.ts'
+import { Recorder } from './report/recorder.ts'
+import type { Recording } from './report/recording.ts'
 import { type Stats, statsOf } from './stats.ts'
 import { corrupt } from './workload/pubsub/hostile.ts'
 import { Workload } from './workload/workload.ts'
@@ -46,19 +48,9 @@ export interface RunResult {
 
 export interface Timeline {
   plan: Plan
-  faults: FaultNote[]
-  peers: PeerNote[]
-  samples: Sample[]
+  recording: Recording
   activity: Activity
   histograms: Histograms
-}
-
-export interface Sample {
-  at: number
-  links: [string, string][]
-  published: number
-  confirmed: number
-  delivered: number
 }
 
 /** The options of `runPlan()`. */
@@ -98,7 +90,7 @@ class Run {
   readonly #evidence: Evidence
   readonly #judges: Judges
   readonly #copies = new Copies()
-  readonly #samples: Sample[] = []
+  readonly #recorder: Recorder
   #memoryPeak = 0
   #ended = false
 
@@ -107,6 +99,7 @@ class Run {
     this.#options = options
     const { seed, quality, strain } = plan
     this.world = new World({ seed, quality, ...(strain && { strain }) })
+    this.#recorder = new Recorder(this.world)
     this.#history = new History(() => this.world.time.elapsed())
     this.#fleet = new Fleet(this.world, this.#history, plan)
     this.#workload = new Workload(this.#fleet, plan)
@@ -163,9 +156,7 @@ class Run {
       stats: statsOf(this.#evidence, lost, this.#copies, this.#memoryPeak),
       timeline: {
         plan: this.#plan,
-        faults: this.#history.faults,
-        peers: this.#history.peerNotes,
-        samples: this.#samples,
+        recording: withFaults(this.#recorder.recording(), this.#history),
         activity: activityOf(this.#history, names, this.world.time.elapsed()),
         histograms: histogramsOf(this.#history, this.#copies),
       },
@@ -218,13 +209,6 @@ class Run {
     const longest = this.#plan.safetyMs + this.#plan.livenessMs
     while (!this.#ended) {
       this.#memoryPeak = Math.max(this.#memoryPeak, process.memoryUsage.rss())
-      this.#samples.push({
-        at: world.time.elapsed(),
-        links: world.network.connections(),
-        published: this.#history.publications.length,
-        confirmed: this.#history.confirmed,
-        delivered: this.#history.delivered,
-      })
       this.#options.onProgress?.(Math.min(1, world.time.elapsed() / longest))
       await world.sleep(sampleMs)
     }

@@ -1,5 +1,6 @@
 import type { Copies } from '../copies.ts'
 import type { History } from '../history.ts'
+import type { Recording } from './recording.ts'
 
 /** Event counts for each second of the run. */
 export interface Activity {
@@ -99,4 +100,10 @@ function boundText(at: number): string {
 
 function accumulate(counts: number[]): void {
   for (let at = 1; at < counts.length; at++) counts[at] = (counts[at] as number) + (counts[at - 1] as number)
+}
+
+/** Adds the faults and the damage that the history of a planned run has noted. */
+export function withFaults(recording: Recording, { faults, peerNotes }: History): Recording {
+  const damage = peerNotes.flatMap(({ peer, at, what }) => (what === 'lost' ? [{ peer, at, what }] : []))
+  return { ...recording, faults, lives: [...recording.lives, ...damage] }
 }

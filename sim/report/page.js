@@ -1,7 +1,21 @@
 /** Draws the report. Everything is a function of the time shown, so that it can be scrubbed. */
-const data = JSON.parse(document.getElementById('data').textContent)
+const given = JSON.parse(document.getElementById('data').textContent)
+const data = {
+  safetyMs: given.endMs,
+  hostile: [],
+  activity: { published: [0], confirmed: [0], delivered: [0], peers: [] },
+  histograms: { deliveryMs: [], copies: [], hops: [] },
+  ...given,
+  ...given.judged,
+  ok: given.violations.length === 0,
+  virtualMs: given.endMs,
+  notes: given.lives.filter(({ what }) => what !== 'paused' && what !== 'resumed'),
+  publishers: given.batches.map(({ publisher }) => given.peers[publisher]),
+}
+const linksAt = (t) =>
+  data.connections.filter(([, , from, to = Infinity]) => from <= t && t < to).map(([a, b]) => [names[a], names[b]])
 const $ = (id) => document.getElementById(id)
-const names = data.peers.map(({ name }) => name)
+const names = data.peers
 const endMs = Math.max(data.virtualMs, data.safetyMs)
 const seconds = data.activity.published.length
 
@@ -49,7 +63,7 @@ function faultText(event) {
 }
 const faults = data.faults.map((note) => ({
   ...note,
-  end: note.endedAt ?? Math.min(note.at + note.event.forMs, endMs),
+  end: note.endedAt ?? endMs,
 }))
 const activeAt = (t) => faults.filter(({ at, end }) => at <= t && t < Math.max(end, at + 400))
 
@@ -86,18 +100,21 @@ function header() {
     : `${data.violations.length} violation${data.violations.length > 1 ? 's' : ''}`
   if (!data.ok) $('verdict').className = 'bad'
   const s = data.stats
-  const tiles = [
-    [whole(s.published), 'published'],
-    [whole(s.confirmed), 'confirmed'],
-    [whole(s.delivered), 'delivered'],
-    [whole(s.lost), 'lost', s.lost > 0],
-    [whole(s.outOfOrder), 'out of order', s.outOfOrder > 0],
-    [whole(s.repaired), 'repaired'],
-    [msText(s.deliveryMs.p50), 'delivery, half'],
-    [msText(s.deliveryMs.p99), 'delivery, 99 %'],
-    // Real processes encrypt their connections, so copies cannot be counted.
-    ...(data.trace ? [[s.copiesPerPayload.toFixed(2), 'copies each']] : []),
-  ]
+  const tiles =
+    s === undefined
+      ? []
+      : [
+          [whole(s.published), 'published'],
+          [whole(s.confirmed), 'confirmed'],
+          [whole(s.delivered), 'delivered'],
+          [whole(s.lost), 'lost', s.lost > 0],
+          [whole(s.outOfOrder), 'out of order', s.outOfOrder > 0],
+          [whole(s.repaired), 'repaired'],
+          [msText(s.deliveryMs.p50), 'delivery, half'],
+          [msText(s.deliveryMs.p99), 'delivery, 99 %'],
+          // Real processes encrypt their connections, so copies cannot be counted.
+          ...(data.trace ? [[s.copiesPerPayload.toFixed(2), 'copies each']] : []),
+        ]
   for (const [value, label, bad] of tiles) {
     const tile = html('div', '', bad ? 'tile bad' : 'tile')
     tile.append(html('b', value), html('span', label))
@@ -232,7 +249,11 @@ function drawMesh() {
     const active = activeAt(t)
     const places = new Map(names.map((name) => [name, placeOf(name, t)]))
     const cut = new Set(
-      active.filter(({ end }) => t < end).flatMap(({ cuts }) => cuts.map(([from, to]) => `${from} ${to}`)),
+      active
+        .filter(({ end }) => t < end)
+        .flatMap(({ event }) =>
+          event.kind === 'partition' ? event.a.flatMap((from) => event.b.map((to) => `${from} ${to}`)) : [],
+        ),
     )
     const slow = new Set(
       active.flatMap(({ event }) =>
@@ -277,9 +298,8 @@ function drawMesh() {
     })
 
     edges.replaceChildren()
-    const sample = data.samples.findLast(({ at }) => at <= t) ?? data.samples[0]
     const seen = new Set()
-    for (const [a, b] of sample?.links ?? []) {
+    for (const [a, b] of linksAt(t)) {
       const key = a < b ? `${a} ${b}` : `${b} ${a}`
       if (seen.has(key) || !places.has(a) || !places.has(b)) continue
       seen.add(key)
@@ -560,7 +580,7 @@ function go(t) {
         })),
   )
   const second = clamp(Math.floor(now / 1_000), 0, seconds - 1)
-  const links = data.samples.findLast(({ at }) => at <= now)?.links.length ?? 0
+  const links = linksAt(now).length
   const rates = [
     ['published', data.activity.published[second]],
     ['confirmed', data.activity.confirmed[second]],

@@ -1,8 +1,9 @@
 /** Builds the report of a run as a single HTML file that works offline. */
 import { readFileSync } from 'node:fs'
-import { cutOf, cutOff } from '../fault/network.ts'
-import type { FaultNote } from '../history.ts'
 import type { RunResult } from '../run.ts'
+import type { Stats } from '../stats.ts'
+import type { Activity, Histograms } from './gather.ts'
+import type { Recording } from './recording.ts'
 
 export interface ReportContext {
   commit: string
@@ -11,42 +12,51 @@ export interface ReportContext {
   /** The description from the scenario file, if the run has one. */
   about?: string
   /** The outcomes of all runs, if several seeds were run together. */
-  others?: readonly { seed: number; ok: boolean }[]
+  others?: readonly { seed: number | string; ok: boolean }[]
+}
+
+/** The outcome of any simulation. It passed if there are no `violations`. */
+export interface Verdict extends Partial<ReportContext> {
+  seed: number | string
+  /** `promise` is a short heading, such as the name of a guarantee or of an error. */
+  violations: readonly { promise: string; at: number; text: string }[]
+  trace?: string
+}
+
+/** What only a run with a plan and a workload knows. */
+export interface Judged {
+  isReal: boolean
+  safetyMs: number
+  hostile: readonly string[]
+  stats: Stats
+  activity: Activity
+  histograms: Histograms
+}
+
+export interface ReportData extends Verdict, Recording {
+  judged?: Judged
 }
 
 /** Returns the report of a run as an HTML page. */
 export function reportHtml(result: RunResult, context: ReportContext): string {
-  const { timeline, ...figures } = result
-  const data = {
-    ...context,
-    ...figures,
-    safetyMs: timeline.plan.safetyMs,
-    peers: timeline.plan.peers,
-    readers: [...new Set(timeline.plan.workload.readers.map(({ peer }) => peer))],
-    publishers: [...new Set(timeline.plan.workload.publishers.map(({ peer }) => peer))],
-    hostile: timeline.plan.workload.hostile,
-    faults: timeline.faults.map((note) => ({ ...note, cuts: cutsOf(note, timeline.plan.peers) })),
-    notes: timeline.peers,
-    samples: timeline.samples,
-    activity: timeline.activity,
-    histograms: timeline.histograms,
-  }
-  const json = JSON.stringify(data).replaceAll('<', '\\u003c')
-  return asset('page.html')
-    .replace('/* page.css */', () => asset('page.css'))
-    .replace('/* page.js */', () => asset('page.js'))
-    .replace('<title>Grapevine simulation', (begin) => `${begin}, seed ${result.seed}`)
-    .replace('"data"<', () => `${json}<`)
+  const { seed, violations, trace, stats } = result
+  const { plan, recording, activity, histograms } = result.timeline
+  const { safetyMs, workload } = plan
+  const judged = { isReal: trace === '', safetyMs, hostile: workload.hostile, stats, activity, histograms }
+  return pageOf({ ...context, ...recording, seed, violations, trace, judged })
 }
 
-/** Returns the links that a network partition cuts, as one [from, to] pair for each direction. */
-function cutsOf({ event }: FaultNote, peers: readonly { name: string }[]): [string, string][] {
-  const cut =
-    event.kind === 'partition' ? cutOf(event) : event.kind === 'zone' && event.how === 'cut' && cutOff(event.peers)
-  if (!cut) return []
-  return peers.flatMap(({ name: from }) =>
-    peers.flatMap(({ name: to }): [string, string][] => (from !== to && cut(from, to) ? [[from, to]] : [])),
-  )
+/** Returns the report of any recorded world as an HTML page. Call it after the world has ended. */
+export function recordingHtml(recording: Recording, verdict: Verdict): string {
+  return pageOf({ ...verdict, ...recording })
+}
+
+function pageOf(data: ReportData): string {
+  const json = JSON.stringify(data).replaceAll('<', '\\u003c')
+  return asset('page.html')
+    .replace('"data"<', () => `${json}<`)
+    .replace('/* page.css */', () => asset('page.css'))
+    .replace(/\/\* page\.js \*\/(?=\s*<\/script>)/, () => asset('page.js'))
 }
 
 function asset(name: string): string {

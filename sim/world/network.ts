@@ -52,6 +52,8 @@ export class SimNetwork {
   bytes = 0
   peakInFlight = 0
   onArrive: ((from: string, to: string, bytes: Uint8Array) => void) | undefined
+  /** Called for each new connection. The function that it returns is called when an end of the connection closes. */
+  onConnect: ((from: string, to: string) => () => void) | undefined
   /** A hook that can modify outgoing bytes in place, to simulate a hostile peer. */
   onSend: ((from: string, to: string, bytes: Uint8Array) => void) | undefined
   /** The hosts that can dial, but cannot be dialled. Their routers change ports, so hole punching fails. */
@@ -167,6 +169,8 @@ export class SimNetwork {
     there.other = here
     this.#ends.add(here).add(there)
     for (const end of [here, there]) end.addEventListener('close', () => this.#ends.delete(end))
+    const onClose = this.onConnect?.(host.name, listening.host.name)
+    if (onClose !== undefined) for (const end of [here, there]) end.addEventListener('close', onClose)
     this.time.as(listening.host, () => listening.accept(there))
     try {
       return await options.upgrader.upgradeOutbound(here, options)

@@ -74,6 +74,9 @@ export interface DiskCopy {
 /** `killed` ends only the process. `power` is a power cut, in which the machine may also lose unsynced writes. */
 export type CrashKind = 'killed' | 'power'
 
+/** A change in the state of a peer's process. */
+export type Life = 'started' | 'stopped' | 'paused' | 'resumed' | CrashKind
+
 export class SimPeer {
   readonly name: string
   readonly world: World
@@ -179,12 +182,14 @@ export class SimPeer {
     )
     if (run.dead) return peer
     this.#peer = peer
+    this.world.onLife?.(this, 'started')
     this.world.time.as(run, () => background(this.#record(peer)))
     return peer
   }
 
-  crash(how: CrashKind): void {
+  crash(how: CrashKind, what: Life = how): void {
     if (this.#run === undefined) return
+    this.world.onLife?.(this, what)
     this.world.network.crash(this.#run, how)
     this.disk.crash(how)
     this.#lock?.release()
@@ -199,15 +204,19 @@ export class SimPeer {
       await peer.drain()
       await peer.close()
     })
-    if (this.#run === run) this.crash('killed')
+    if (this.#run === run) this.crash('killed', 'stopped')
   }
 
   pause(): void {
-    if (this.#run !== undefined) this.#run.paused = true
+    if (this.#run === undefined) return
+    this.#run.paused = true
+    this.world.onLife?.(this, 'paused')
   }
 
   resume(): void {
-    if (this.#run?.paused) this.world.time.resume(this.#run)
+    if (!this.#run?.paused) return
+    this.world.onLife?.(this, 'resumed')
+    this.world.time.resume(this.#run)
   }
 
   get paused(): boolean {

@@ -9,7 +9,7 @@ import { catchBackground } from '../background.ts'
 import type { Strain } from '../plan.ts'
 import { SimLocks } from './locks.ts'
 import { type LinkQuality, SimNetwork } from './network.ts'
-import { SimPeer, type SimPeerOptions } from './peer.ts'
+import { type Life, SimPeer, type SimPeerOptions } from './peer.ts'
 import { Rng } from './random.ts'
 import { rememberVerdicts } from './signatures.ts'
 import { nextTurn, VirtualTime } from './time.ts'
@@ -49,6 +49,7 @@ export class World {
   onError: ((error: unknown) => void) | undefined
   /** Returns the tracer that observes the batches of a peer. */
   tracerOf: ((peer: SimPeer) => Tracer) | undefined
+  onLife: ((peer: SimPeer, what: Life) => void) | undefined
   #failure: unknown
 
   constructor({ seed, quality = {}, strain = {}, endpoints = {}, startMs }: WorldOptions) {
@@ -107,6 +108,8 @@ export class World {
       )
       await this.#drive(() => outcome !== undefined || this.#failure !== undefined)
       const ended = outcome as { ok: true; value: T } | { ok: false; error: unknown } | undefined
+      // The kills that clean up are no part of the story.
+      this.onLife = undefined
       for (const peer of this.peers) peer.crash('killed')
       if (this.#failure !== undefined) throw this.#failure
       if (ended === undefined) throw new Error('the story waits for something that can never happen')

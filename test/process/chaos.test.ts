@@ -25,7 +25,7 @@ timeline:
     assert.equal(violations, [])
     assert.ok(stats.confirmed > 50, `${stats.confirmed} confirmed`)
     assert.equal(
-      timeline.faults.map(({ event }) => event.kind),
+      timeline.recording.faults.map(({ event }) => event.kind),
       ['partition', 'kill', 'pause', 'bitflip'],
     )
   },

@@ -110,13 +110,9 @@ timeline: [{ at: 2s, for: 1s, partition: [left, right] }]
   const [, json = ''] = html.match(/<script type="application\/json" id="data">(.*)<\/script>/) ?? []
   const data = JSON.parse(json)
   assert.is(data.about, '</script><b>$&')
-  assert.equal(data.faults[0].cuts, [
-    ['left-0', 'right-0'],
-    ['left-1', 'right-0'],
-    ['right-0', 'left-0'],
-    ['right-0', 'left-1'],
-  ])
-  assert.ok(data.samples.length > 5)
+  assert.equal(data.faults[0].event.b, ['right-0'])
+  assert.ok(data.connections.length >= 3)
+  assert.is(data.batches.length, result.stats.published)
 })
 
 test.run()

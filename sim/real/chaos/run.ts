@@ -15,8 +15,10 @@ import { Faults } from '../../fault/faults.ts'
 import { beginFault, isReal, type RealEvent } from '../../fault/kinds.ts'
 import { History } from '../../history.ts'
 import type { Plan } from '../../plan.ts'
-import { activityOf, histogramsOf } from '../../report/gather.ts'
-import type { RunResult, Sample } from '../../run.ts'
+import { ConnectionLog } from '../../report/connections.ts'
+import { activityOf, histogramsOf, withFaults } from '../../report/gather.ts'
+import type { Recording } from '../../report/recording.ts'
+import type { RunResult } from '../../run.ts'
 import { statsOf } from '../../stats.ts'
 import { Workload } from '../../workload/workload.ts'
 import { Rng } from '../../world/random.ts'
@@ -71,7 +73,7 @@ class RealRun {
   readonly #faults: Faults<RealEvent>
   readonly #evidence: Evidence
   readonly #judges: Judges
-  readonly #samples: Sample[] = []
+  readonly #connections = new ConnectionLog()
   #ended = false
 
   constructor(plan: Plan, here: Neighbourhood, wires: Wires, options: RealRunOptions) {
@@ -145,13 +147,7 @@ class RealRun {
   async #sample(): Promise<void> {
     const longest = this.#plan.safetyMs + this.#plan.livenessMs
     while (!this.#ended) {
-      this.#samples.push({
-        at: this.#elapsed(),
-        links: this.#wires.connections(),
-        published: this.#history.publications.length,
-        confirmed: this.#history.confirmed,
-        delivered: this.#history.delivered,
-      })
+      this.#connections.sample(this.#wires.connections(), this.#elapsed())
       this.#fleet.collect()
       this.#options.onProgress?.(Math.min(1, this.#elapsed() / longest))
       await sleep(sampleMs)
@@ -162,6 +158,7 @@ class RealRun {
     const { violations } = this.#judges
     const realMs = this.#elapsed()
     const copies = new Copies()
+    const names = this.#plan.peers.map(({ name }) => name)
     const memory = this.#fleet.processes().reduce((sum, { pid }) => sum + residentBytes(pid), 0)
     return {
       seed: this.#plan.seed,
@@ -174,18 +171,21 @@ class RealRun {
       stats: statsOf(this.#evidence, this.#judges.lost, copies, memory),
       timeline: {
         plan: this.#plan,
-        faults: this.#history.faults,
-        // Copy the list, so that it does not include the kills that clean up after the run.
-        peers: [...this.#history.peerNotes],
-        samples: this.#samples,
-        activity: activityOf(
-          this.#history,
-          this.#plan.peers.map(({ name }) => name),
-          realMs,
-        ),
+        recording: withFaults(this.#recording(names, realMs), this.#history),
+        activity: activityOf(this.#history, names, realMs),
         histograms: histogramsOf(this.#history, copies),
       },
     }
+  }
+
+  /** Real processes have no tracer, so the recording has no batches. */
+  #recording(peers: string[], endMs: number): Recording {
+    const lives = this.#history.peerNotes.flatMap(({ peer, at, what }) =>
+      what === 'lost' || what === 'start-failed' ? [] : [{ peer, at, what }],
+    )
+    const connections = this.#connections.spans(peers)
+    const leftOut = { records: 0, connections: this.#connections.leftOut, notes: 0 }
+    return { endMs, peers, lives, faults: [], marks: [], connections, batches: [], leftOut }
   }
 
   #violate(promise: Violation['promise'], text: string): void {
