@@ -49,7 +49,7 @@ const layers: string[][] = [
     'drain',
     'job-errors',
   ],
-  ['feed', 'store', 'message', 'namespace', 'new-names', 'peer-events', 'diagnosis'],
+  ['feed', 'store', 'message', 'namespace', 'new-names', 'peer-events', 'diagnosis', 'spread'],
   ['host', 'friends', 'presence'],
   ['sync', 'registry'],
   ['members'],
@@ -111,6 +111,11 @@ const doors = [
   'node/base/new-names.ts',
   'node/base/diagnosis/diagnosis.ts',
   'node/base/ports.ts',
+  'node/base/spread/drawing.ts',
+  'node/base/spread/layout.ts',
+  'node/base/spread/markup.ts',
+  'node/base/spread/pace.ts',
+  'node/base/spread/tree.ts',
   'node/base/async.ts',
   'node/base/tasks.ts',
   'node/client/environment.ts',
@@ -128,6 +133,7 @@ const doors = [
   'node/base/wire/yaml.ts',
   'node/create.ts',
   'sim/index.ts',
+  'sim/report/script.ts',
   'node/cluster/registry/entry.ts',
 ]
 

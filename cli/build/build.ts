@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { copyFileSync, cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { build } from 'vite'
+import { pageScript } from '../../sim/report/script.ts'
 import { packagedFlights } from '../demo/flights.ts'
 import { bundle, type Files, root, writeFiles } from './bundle.ts'
 import { billOfMaterials, librariesOf, licencesOf } from './licences.ts'
@@ -36,7 +37,7 @@ writeFileSync(
       outDir: declarations,
     },
     include: [join(root, 'node'), join(root, 'cli'), join(root, 'sim')],
-    exclude: [page, import.meta.dirname],
+    exclude: [page, join(root, 'sim/report/page'), import.meta.dirname],
   }),
 )
 const { status } = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), '-p', project], {
@@ -56,10 +57,11 @@ writeFileSync(join(dist, 'cli/demo', packagedFlights), lines.join(''))
 // What peers are deployed with.
 cpSync(join(root, 'cli/deploy'), join(dist, 'cli/deploy'), { recursive: true })
 // What the simulator reads beside its code.
-for (const asset of globSync('sim/**/*.{html,css,js,yaml}', { cwd: root })) {
+for (const asset of globSync('sim/**/*.{html,css,yaml}', { cwd: root })) {
   mkdirSync(dirname(join(dist, asset)), { recursive: true })
   copyFileSync(join(root, asset), join(dist, asset))
 }
+writeFileSync(join(dist, 'sim/report/page.js'), pageScript())
 const webConsole = await build({
   configFile: join(page, 'vite.config.ts'),
   build: { outDir: join(dist, 'node/gateway/page'), emptyOutDir: true },

@@ -1,17 +1,16 @@
 import type { Command } from 'commander'
-import { GrapevineError, type PeerId, parseRecordId, type RecordSight } from '../../node/index.ts'
+import { GrapevineError, parseRecordId, type RecordSight } from '../../node/index.ts'
 import { type PlaceOptions, withPeer } from '../connect/open.ts'
 import { knownFolder } from '../options/argument.ts'
 import { addPlaceOptions } from '../options/shared-options.ts'
 import { paint, peerText, table, write, writeJson } from '../output.ts'
+import { spreadText } from '../print/spread.ts'
 
 export function addWhy(program: Command): void {
   addPlaceOptions(
     program
       .command('why')
-      .description(
-        'Trace a record. Shows its publisher, the peers that store it, and its state in each consumer group.',
-      ),
+      .description('Trace a record. Shows the tree along which it spread, and its state in each consumer group.'),
     knownFolder,
   )
     .argument('<id>', 'the id of the record, as `sub --json` prints it: FEED/INDEX')
@@ -22,14 +21,14 @@ async function why(id: string, options: PlaceOptions): Promise<void> {
   // Fails on a malformed id before it looks for peers.
   parseRecordId(id)
   await withPeer(options, async ({ peer }) => {
-    const sights = await peer.why(id)
-    if (options.json) return writeJson(sights)
+    if (options.json) return writeJson(await peer.why(id))
+    // The members include absent peers, and the mesh includes guests.
+    const [sights, members, mesh] = await Promise.all([peer.why(id), peer.peers(), peer.mesh()])
     if (!isAny(sights)) {
       const message = `none of the reachable peers knows the record ${id}`
       throw new GrapevineError('ApiFailed', message, { status: 404 })
     }
-    const known = [await peer.status(), ...(await peer.friends())]
-    const names = new Map(known.map((each) => [each.id, peerText(each)]))
+    const names = new Map<string, string>([...members, ...mesh].map((each) => [each.id, peerText(each)]))
     await write(textOf(id, sights, (each) => names.get(each) ?? peerText({ id: each })))
   })
 }
@@ -37,23 +36,11 @@ async function why(id: string, options: PlaceOptions): Promise<void> {
 function textOf(
   id: string,
   sights: readonly [RecordSight, ...RecordSight[]],
-  nameOf: (peer: PeerId) => string,
+  nameOf: (peer: string) => string,
 ): string {
   const [{ topic, publisher }] = sights
   const published = sights.find(({ time }) => time !== undefined)?.time
   const head = `${paint('bold', id)} on ${topic}, published by ${nameOf(publisher)}${published === undefined ? '' : ` at ${new Date(published).toISOString()}`}`
-  const ways = sights
-    .toSorted((a, b) => (a.at ?? 0) - (b.at ?? 0))
-    .map(({ peer, held, from, at, offset }) => [
-      nameOf(peer),
-      peer === publisher
-        ? 'published it'
-        : from === undefined
-          ? 'has the record, from an unknown peer'
-          : `had it from ${nameOf(from)}`,
-      at === undefined || published === undefined ? '-' : `${Math.round(at - published)} ms`,
-      held === 'here' ? `at ${offset}` : 'removed',
-    ])
   // Peers may have different views of a group. The most advanced view of each group is shown.
   const groups = new Map<string, RecordSight['groups'][number]>()
   for (const { groups: some } of sights)
@@ -67,7 +54,7 @@ function textOf(
     holder === undefined ? '-' : nameOf(holder),
     done ? 'acknowledged' : attempts === 0 ? 'not delivered yet' : `delivered ${attempts} times, not acknowledged`,
   ])
-  const parts = [`${head}\n`, table(['PEER', 'WAY', 'AFTER', 'HELD'], ways)]
+  const parts = [`${head}\n`, spreadText(sights, nameOf)]
   if (work.length > 0) parts.push(table(['GROUP', 'HOLDER', 'WORK'], work))
   return parts.join('\n')
 }

@@ -2,10 +2,11 @@ import type { Copies } from '../copies.ts'
 import type { History } from '../history.ts'
 import type { Recording } from './recording.ts'
 
-/** Event counts for each second of the run. */
+/** Event counts for each step of the run. */
 export interface Activity {
+  stepMs: number
   published: number[]
-  confirmed: number[]
+  confirmed?: number[]
   delivered: number[]
   peers: PeerActivity[]
 }
@@ -13,7 +14,6 @@ export interface Activity {
 export interface PeerActivity {
   name: string
   delivered: number[]
-  published: number[]
   /** Running totals: the distinct records that the peer received (`have`), and those published to its topics (`of`). */
   have: number[]
   of: number[]
@@ -33,13 +33,34 @@ export interface Bucket {
 
 const deliveryBounds = [5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000]
 
-export function activityOf(history: History, peers: readonly string[], endMs: number): Activity {
-  const seconds = Math.ceil(endMs / 1000) + 1
-  const zeros = () => new Array<number>(seconds).fill(0)
-  const count = (into: number[], at: number) => {
-    const second = Math.min(seconds - 1, Math.floor(at / 1000))
-    into[second] = (into[second] as number) + 1
+/** A longer or larger run gets longer steps, so that its report stays small. */
+const stepsMax = 600
+const peerStepsMax = 150_000
+
+/** Divides a run into steps of whole seconds. */
+export class Steps {
+  readonly ms: number
+  readonly #count: number
+
+  constructor(endMs: number, peers: number) {
+    this.ms = 1_000 * Math.max(1, Math.ceil(endMs / 1_000 / Math.min(stepsMax, peerStepsMax / peers)))
+    this.#count = Math.ceil(endMs / this.ms) + 1
   }
+
+  zeros(): number[] {
+    return new Array<number>(this.#count).fill(0)
+  }
+
+  count(into: number[], at: number, events = 1): void {
+    const step = Math.min(this.#count - 1, Math.floor(at / this.ms))
+    into[step] = (into[step] ?? 0) + events
+  }
+}
+
+export function activityOf(history: History, peers: readonly string[], endMs: number): Activity {
+  const steps = new Steps(endMs, peers.length)
+  const zeros = () => steps.zeros()
+  const count = (into: number[], at: number) => steps.count(into, at)
   const [published, confirmed, delivered] = [zeros(), zeros(), zeros()]
   for (const { at, outcome } of history.publications) {
     count(published, at)
@@ -48,8 +69,7 @@ export function activityOf(history: History, peers: readonly string[], endMs: nu
   for (const { fresh, deliveries } of history.readings)
     if (!fresh) for (const { at } of deliveries) count(delivered, at)
   const each = peers.map((name): PeerActivity => {
-    const own = { name, delivered: zeros(), published: zeros(), have: zeros(), of: zeros() }
-    for (const { peer, at } of history.publications) if (peer === name) count(own.published, at)
+    const own = { name, delivered: zeros(), have: zeros(), of: zeros() }
     const topics = new Map<string, number>()
     const seen = new Set<number>()
     for (const { peer, topic, fresh, openedAt, deliveries } of history.readings) {
@@ -70,26 +90,33 @@ export function activityOf(history: History, peers: readonly string[], endMs: nu
     accumulate(own.of)
     return own
   })
-  return { published, confirmed, delivered, peers: each }
+  return { stepMs: steps.ms, published, confirmed, delivered, peers: each }
 }
 
 export function histogramsOf(history: History, copies: Copies): Histograms {
-  const counts = new Array<number>(deliveryBounds.length + 1).fill(0)
+  const times: number[] = []
   for (const { fresh, readyAt, deliveries } of history.readings) {
     if (fresh || readyAt === undefined) continue
     for (const { id, at } of deliveries) {
       const publication = id === undefined ? undefined : history.publications[id]
-      if (publication === undefined || publication.at < readyAt) continue
-      const bucket = deliveryBounds.findIndex((bound) => at - publication.at <= bound)
-      const place = bucket < 0 ? deliveryBounds.length : bucket
-      counts[place] = (counts[place] as number) + 1
+      if (publication !== undefined && publication.at >= readyAt) times.push(at - publication.at)
     }
   }
-  return {
-    deliveryMs: counts.map((count, at) => ({ label: boundText(at), count })),
-    copies: copies.received.slice(1).map((count, at) => ({ label: `${at + 1}`, count })),
-    hops: copies.histogram.slice(1).map((count, at) => ({ label: `${at + 1}`, count })),
+  return { deliveryMs: timeBucketsOf(times), copies: bucketsOf(copies.received), hops: bucketsOf(copies.histogram) }
+}
+
+export function timeBucketsOf(times: readonly number[]): Bucket[] {
+  const buckets = [...deliveryBounds, Infinity].map((_, at) => ({ label: boundText(at), count: 0 }))
+  for (const ms of times) {
+    const bucket = buckets.at(deliveryBounds.findIndex((bound) => ms <= bound)) as Bucket
+    bucket.count++
   }
+  return buckets
+}
+
+/** Labels each count with its place, from 1 on. */
+export function bucketsOf(counts: readonly (number | undefined)[]): Bucket[] {
+  return Array.from(counts.slice(1), (count = 0, at) => ({ label: `${at + 1}`, count }))
 }
 
 function boundText(at: number): string {

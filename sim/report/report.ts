@@ -4,6 +4,8 @@ import type { RunResult } from '../run.ts'
 import type { Stats } from '../stats.ts'
 import type { Activity, Histograms } from './gather.ts'
 import type { Recording } from './recording.ts'
+import { pageScript } from './script.ts'
+import { storedActivityOf, storedHistogramsOf } from './stored.ts'
 
 export interface ReportContext {
   commit: string
@@ -29,11 +31,11 @@ export interface Judged {
   safetyMs: number
   hostile: readonly string[]
   stats: Stats
-  activity: Activity
-  histograms: Histograms
 }
 
 export interface ReportData extends Verdict, Recording {
+  activity: Activity
+  histograms: Histograms
   judged?: Judged
 }
 
@@ -42,21 +44,25 @@ export function reportHtml(result: RunResult, context: ReportContext): string {
   const { seed, violations, trace, stats } = result
   const { plan, recording, activity, histograms } = result.timeline
   const { safetyMs, workload } = plan
-  const judged = { isReal: trace === '', safetyMs, hostile: workload.hostile, stats, activity, histograms }
-  return pageOf({ ...context, ...recording, seed, violations, trace, judged })
+  const judged = { isReal: trace === '', safetyMs, hostile: workload.hostile, stats }
+  return pageOf({ ...context, ...recording, seed, violations, trace, activity, histograms, judged })
 }
 
 /** Returns the report of any recorded world as an HTML page. Call it after the world has ended. */
 export function recordingHtml(recording: Recording, verdict: Verdict): string {
-  return pageOf({ ...verdict, ...recording })
+  const charts = { activity: storedActivityOf(recording), histograms: storedHistogramsOf(recording) }
+  return pageOf({ ...verdict, ...recording, ...charts })
 }
 
 function pageOf(data: ReportData): string {
   const json = JSON.stringify(data).replaceAll('<', '\\u003c')
-  return asset('page.html')
-    .replace('"data"<', () => `${json}<`)
-    .replace('/* page.css */', () => asset('page.css'))
-    .replace(/\/\* page\.js \*\/(?=\s*<\/script>)/, () => asset('page.js'))
+  const parts: Record<string, string> = {
+    '/* page.css */': asset('page.css') + asset('spread.css'),
+    '/* page.js */': pageScript(),
+    '["data"]': json,
+  }
+  // One pass, because the data may contain the other placeholders.
+  return asset('page.html').replace(/\/\* page\.\w+ \*\/|\["data"\]/g, (place) => parts[place] ?? place)
 }
 
 function asset(name: string): string {

@@ -115,6 +115,7 @@ story('a record that was read can be asked after by its id', async (here) => {
   const why = await peer.run(['why', id])
   assert.is(why.code, 0, why.stderr)
   assert.match(why.stdout.toString(), 'told')
+  assert.match(why.stdout.toString(), /PEER +HOPS +AFTER +WAY +HELD\n.* 0 +- +published +at 0\n/)
 })
 
 story('what is no id is refused before a peer is looked for', async (here) => {

@@ -25,7 +25,7 @@ test(
     const manifestPath = join(copy, 'package.json')
     const { devDependencies, ...manifest } = JSON.parse(readFileSync(manifestPath, 'utf8'))
     // What is bundled into the package, and what these rooms are tested with; the rest would take minutes.
-    const exclude = ['sim/{bench,real/hosts}/**', 'cli/build/**', 'node/gateway/page/**']
+    const exclude = ['sim/{bench,real/hosts}/**', 'cli/build/**', '{node/gateway,sim/report}/page/**']
     const code = globSync('{node,cli,sim}/**/*.ts', { cwd: copy, exclude })
       .map((path) => readFileSync(join(copy, path), 'utf8'))
       .join('')

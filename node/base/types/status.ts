@@ -237,10 +237,11 @@ export interface RecordSight {
   time?: number
   /**
    * The connected peer from which the record first arrived. `at` is when the reporting peer had the record on disk,
-   * according to its own clock. Both fields are set only for recent records.
+   * according to its own clock. These fields and `way` are set only for recent records.
    */
   from?: PeerId
   at?: number
+  way?: Way
   /** The record's state in each consumer group of which the reporting peer is a member. */
   groups: RecordStanding[]
 }

@@ -1,7 +1,8 @@
 /**
- * This page of the web console shows one record. It also shows which peers store the record, and the record's state in
- * each group.
+ * This page of the web console shows one record. It also shows how the record spread, which peers store it, and its
+ * state in each group.
  */
+import { treeOfSights } from '../../base/spread/tree.ts'
 import type { PeerId, QueueSummary, RecordSight } from '../../base/types.ts'
 import type { BrowsedJson } from '../http/api/queue.ts'
 import type { ShownRecords } from '../http/search.ts'
@@ -12,6 +13,7 @@ import { Empty, Failure, Loading, Named, Peer, Title } from './parts.tsx'
 import { refOf } from './queue-records.tsx'
 import { type ListedRecord, shownOf, Whole } from './records.tsx'
 import { withWhole } from './search.tsx'
+import { Spread } from './spread.tsx'
 import { useLoaded, usePolled } from './state.ts'
 import { Table } from './table.tsx'
 import { many, when } from './text.ts'
@@ -26,6 +28,9 @@ export function OneRecord({ id }: { id: string }) {
   )
   if (sights === undefined) return <Loading />
   const time = sights.find((sight) => sight.time !== undefined)?.time
+  const [first, ...others] = sights
+  const tree = first && treeOfSights([first, ...others])
+  const branches = new Map(tree?.map((branch) => [branch.peer, branch]))
   return (
     <>
       <Title
@@ -45,6 +50,7 @@ export function OneRecord({ id }: { id: string }) {
       {sights.length === 0 && <Empty>No reachable peer knows this record.</Empty>}
       {record !== undefined && topic !== undefined && <Whole source={topic} record={record} />}
       <Failure text={failure} />
+      {tree?.some(({ from }) => from) && <Spread tree={tree} />}
       {sights.length > 0 && (
         <>
           <h2>Replicas</h2>
@@ -56,6 +62,8 @@ export function OneRecord({ id }: { id: string }) {
               { head: 'Peer', cell: ({ peer }) => <Peer id={peer} /> },
               { head: 'Stored', cell: ({ held }) => (held === 'here' ? 'yes' : 'no longer') },
               { head: 'Received from', cell: ({ peer, publisher, from }) => <Source {...{ peer, publisher, from }} /> },
+              { head: 'Way', cell: ({ way }) => way ?? '–' },
+              { head: 'Hops', cell: ({ peer }) => branches.get(peer)?.hops ?? '–' },
               { head: 'Received at', cell: ({ at }) => (at === undefined ? '–' : when(at)) },
               { head: 'Groups', cell: ({ groups }) => groups.map(standingOf).join('; ') || '–' },
             ]}

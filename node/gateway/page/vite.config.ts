@@ -29,6 +29,8 @@ function stylesInOneFile(): Plugin {
 const stubs: Readonly<Record<string, string>> = {
   'bezier-js': 'export const Bezier = undefined',
   'd3-binarytree': 'export const binarytree = undefined',
+  // Only for transitions between colours.
+  'd3-color': 'export const color = function () {}, rgb = 0, hsl = 0, lab = 0, hcl = 0, cubehelix = 0',
   'd3-octree': 'export const octree = undefined',
   'd3-scale': 'export const scaleOrdinal = () => undefined',
   'd3-scale-chromatic': 'export const schemePaired = undefined',

@@ -40,6 +40,7 @@ const aboutRecord = z.object({
   time: time.optional(),
   from: peerId.optional(),
   at: time.optional(),
+  way: z.enum(['pushed', 'forwarded', 'fetched', 'repaired']).optional(),
   groups: z
     .array(
       z.object({

@@ -50,7 +50,7 @@ export async function describeRecord(
       seq,
       ...(first !== undefined && { offset: first + at }),
       ...(records && { time: head.fields.time + records.timeDelta(at) }),
-      ...(arrived && { from: arrived.from, at: arrived.at }),
+      ...(arrived && { from: arrived.from, at: arrived.at, way: arrived.way }),
       groups: logs.queues.catalog.groupsOf(topic).flatMap(({ name }) => {
         const leader = logs.queues.leaderNamed(name)
         const found = leader?.isServing ? leader.feeder?.find(feed, seq, index) : undefined

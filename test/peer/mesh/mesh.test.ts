@@ -136,9 +136,10 @@ test('of a record every peer tells which way it came, and members of groups how 
     const id = `${feed}/${index}`
     const before = await second.why(id)
     assert.ok(before.length >= 3, `${before.length} know it`)
-    for (const { peer, publisher, held, offset, time, from, at } of before) {
+    for (const { peer, publisher, held, offset, time, from, at, way } of before) {
       assert.equal([publisher, held, typeof offset, typeof time], [first.id, 'here', 'number', 'number'])
       assert.is(from === undefined, peer === first.id, 'it came from somebody, but to its publisher')
+      assert.is(way === undefined, from === undefined)
       if (at !== undefined) assert.ok(at - (time ?? 0) >= 10 && at - (time ?? 0) < 2_000)
     }
     let done = 0
