@@ -1,4 +1,4 @@
-/** What a report shows of a run. Times are ms since the start of the run, and a peer's number is its place in `peers`. */
+/** What a report shows of a run. Times are ms since its start, and a peer's number is its place in `peers`. */
 import type { FaultEvent } from '../fault/kinds.ts'
 import type { Life } from '../world/peer.ts'
 
@@ -48,7 +48,7 @@ export interface RecordedBatch {
   count: number
   publisher: number
   at: number
-  /** Four numbers for each copy: the receiver, the sender (-1 if unknown), the ms since `at`, and a place in `fates`. */
+  /** Four numbers for each copy: the receiver, the sender (-1 if unknown), ms since `at`, a place in `fates`. */
   copies: number[]
 }
 

@@ -21,7 +21,7 @@ test('the console draws the path that a record took between real peers', async (
   await start('second', join)
   const author = await start('author', join)
   await carried(author, 'news', 3)
-  const { feed, index } = await author.publish('news', 'hello', { confirm: 2 })
+  const { feed, index } = await author.topic('news').publish('hello', { confirm: 2 })
   // With the publisher gone, a new peer can get the record only in a second hop.
   await author.close()
   await start('late', join)

@@ -17,7 +17,7 @@ async function story(world: World): Promise<void> {
   await a.start()
   await b.start()
   await world.sleep(1_000)
-  await a.within(() => a.peer.publish('t', 1, { confirm: 1 }))
+  await a.within(() => a.peer.topic('t').publish(1, { confirm: 1 }))
   b.pause()
   b.resume()
   b.crash('killed')

@@ -42,7 +42,7 @@ async function traced() {
     }
     const [author] = world.peers
     const publish = async () => {
-      const { feed, index } = await author.within(() => author.peer.publish('news', 1))
+      const { feed, index } = await author.within(() => author.peer.topic('news').publish(1))
       await world.sleep(8_000)
       return `${feed}/${index}`
     }
