@@ -33,6 +33,8 @@ test('the console draws the path that a record took between real peers', async (
   await until(async () => (await drawnLines(page)).length === 3, 20_000, 'the tree')
   assert.equal(await drawnLines(page), linesOf(steps))
   await page.locator('.spread text').getByText('<img src=x>').waitFor()
+  const strokes = await page.locator('.spread path').evaluateAll((all) => all.map((l) => getComputedStyle(l).stroke))
+  assert.is(strokes.filter((stroke) => stroke.startsWith('rgb')).length, 3, 'no style of the console hides the lines')
   await until(async () => (await filledDots(page)) === 3)
   await button(page, 'Replay').click()
   await until(async () => (await filledDots(page)) < 3)

@@ -219,8 +219,8 @@ export interface RecordStanding {
 }
 
 /**
- * How a record came to a peer. `pushed`: from its publisher. `forwarded`: from a friend, unrequested. `fetched`: after a
- * friend had announced it. `repaired`: after a comparison with a friend, as after a network partition.
+ * How a record came to a peer. `pushed`: from its publisher. `forwarded`: from a friend, unrequested. `fetched`: after
+ * a friend had announced it. `repaired`: after a comparison with a friend, as after a network partition.
  */
 export type Way = 'pushed' | 'forwarded' | 'fetched' | 'repaired'
 
