@@ -47,7 +47,7 @@ export interface DrawingOptions {
 }
 
 export function drawSpread(tree: Tree, { nameOf, chosen, layersOf }: DrawingOptions): Markup {
-  const reach = Math.min(290, 120 + 6 * tree.length)
+  const reach = Math.min(290, 160 + 5 * tree.length)
   const rings = new Rings(tree, [1.34 * reach, reach])
   const scene = { rings, pace: new Pace(tree), radius: Math.max(2.2, Math.min(8, 48 / Math.sqrt(tree.length))) }
   const path = pathTo(tree.find(({ peer }) => peer === chosen) ?? slowestOf(tree))
