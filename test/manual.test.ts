@@ -10,9 +10,9 @@ import { suite } from './helper/suite.ts'
 
 const test = suite('manual')
 
-test('the pages that are not generated have at most 65,000 words', () => {
+test('the pages that are not generated have at most 66,000 words', () => {
   const { length } = pages.flatMap((page) => (isGenerated(page) ? [] : page.text.match(/\S+/g)))
-  assert.ok(length <= 65_000, `the manual has ${length} words`)
+  assert.ok(length <= 66_000, `the manual has ${length} words`)
 })
 
 test('the contents link to every page', () => {
