@@ -30,6 +30,7 @@ export interface Judged {
   isReal: boolean
   safetyMs: number
   hostile: readonly string[]
+  publishers: readonly string[]
   stats: Stats
 }
 
@@ -44,7 +45,8 @@ export function reportHtml(result: RunResult, context: ReportContext): string {
   const { seed, violations, trace, stats } = result
   const { plan, recording, activity, histograms } = result.timeline
   const { safetyMs, workload } = plan
-  const judged = { isReal: trace === '', safetyMs, hostile: workload.hostile, stats }
+  const publishers = workload.publishers.map(({ peer }) => peer)
+  const judged = { isReal: trace === '', safetyMs, hostile: workload.hostile, publishers, stats }
   return pageOf({ ...context, ...recording, seed, violations, trace, activity, histograms, judged })
 }
 

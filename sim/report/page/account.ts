@@ -44,8 +44,9 @@ export function showAccount(journey: Journey, tree: Tree, chosen: string | undef
   fill('path', pathTo(end).map(drawStep))
 }
 
-function absenceText({ peer, why, from, fed }: Absence, tree: Tree): string {
-  const down = `${peer} was ${whyText(why)} at ${clockText(from)}.`
+function absenceText({ peer, why, from, to, fed }: Absence, tree: Tree): string {
+  const back = to === Infinity ? '' : `, and back at ${clockText(to)}`
+  const down = `${peer} was ${whyText(why)} at ${clockText(from)}${back}.`
   const served = tree.filter((branch) => fed.includes(branch.peer) && branch.from !== peer)
   if (served.length === 0) return down
   const senders = [...new Set(served.map((branch) => branch.from ?? '?'))]

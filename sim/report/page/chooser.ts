@@ -45,6 +45,8 @@ export function showChooser(onChoose: (journey: Journey, isByUser: boolean) => v
     onChoose(chosen, true)
   })
   show()
+  const row = element('records').querySelector<HTMLElement>('[aria-pressed=true]')
+  element('records').scrollTop = row?.offsetTop ?? 0
   onChoose(chosen, false)
 }
 

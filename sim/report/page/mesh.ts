@@ -10,7 +10,7 @@ const isLarge = data.peers.length > 12
 const namedMax = 30
 const radius = isLarge ? clamp(55 / Math.sqrt(data.peers.length), 1.6, 6) : clamp(26 - data.peers.length / 2, 13, 23)
 const activities = new Map(data.activity.peers.map((peer) => [peer.name, peer]))
-const publishers = new Set(data.batches.map(({ publisher }) => data.peers[publisher]))
+const publishers = new Set(data.judged?.publishers ?? data.batches.map(({ publisher }) => data.peers[publisher]))
 
 /** `centre` is the peer from which a large mesh shows the distances. */
 export function showMesh(ms: number, centre: string | undefined): void {
