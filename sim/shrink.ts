@@ -68,7 +68,7 @@ export async function shrink(failing: Plan, options: ShrinkOptions): Promise<Shr
 /**
  * Tries to remove halves of the list, then quarters, down to single items. A removal stands if `keeps` returns true.
  */
-async function fewer<T>(list: () => T[], keeps: (rest: T[]) => Promise<boolean>): Promise<void> {
+export async function fewer<T>(list: () => T[], keeps: (rest: T[]) => Promise<boolean>): Promise<void> {
   for (
     let size = Math.ceil(list().length / 2);
     size >= 1 && list().length > 0;

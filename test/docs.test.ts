@@ -58,7 +58,7 @@ test('the README fits on a screen and a half, and its program has two peers pass
 })
 
 test('the test of a program finds its bug under a network partition, and passes once it is fixed', async ({ dir }) => {
-  const { code: program = '' } = programs.find(({ code }) => code.includes('grapevine/sim')) ?? {}
+  const { code: program = '' } = programs.find(({ code }) => code.includes('world.partition(')) ?? {}
   const [folder, fixedFolder] = [dir(), dir()]
   const found = await run(folder, process.execPath, [await programFile(folder, program)])
   assert.is(found.code, 1, found.err)
@@ -71,7 +71,8 @@ test('the test of a program finds its bug under a network partition, and passes 
 })
 
 for (const [at, { path, code: program }] of programs.slice(1).entries()) {
-  if (program.includes('grapevine/sim')) continue
+  // These tests fail on purpose. The test above and sim/story/runners.test.ts run them.
+  if (program.includes('// the bug')) continue
   test(`program ${at + 2}, of ${path}, runs`, async ({ dir }) => {
     const folder = dir()
     const { code, err } = await run(folder, process.execPath, [await programFile(folder, program)])

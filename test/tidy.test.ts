@@ -118,6 +118,7 @@ const doors = [
   'node/base/spread/tree.ts',
   'node/base/async.ts',
   'node/base/tasks.ts',
+  'node/base/validate.ts',
   'node/client/environment.ts',
   'node/cluster/secret/account.ts',
   'node/gateway/users.ts',

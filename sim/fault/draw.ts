@@ -9,6 +9,8 @@ export interface Span {
   safetyMs: number
   /** The time of the earliest fault. Default: 5% of `safetyMs`. */
   warmUpMs?: number
+  /** How many faults to draw. Default: 2 to 40 for each minute. */
+  count?: number
 }
 
 export type DrawnKinds = Record<string, { draw(drawing: Drawing): object; flags: Flags }>
@@ -24,7 +26,7 @@ interface Weather {
 const newerShare = 0.25
 
 export function drawFaults(
-  seed: number,
+  seed: number | string,
   wanted: readonly FaultKind[] | undefined,
   span: Span,
   kinds: DrawnKinds = faults,
@@ -45,12 +47,12 @@ export function drawFaults(
   return [...first, ...others]
 }
 
-function drawWeather(random: Rng, { names, safetyMs }: Span): Weather {
+function drawWeather(random: Rng, { names, safetyMs, count }: Span): Weather {
   // Only one or two peers may lose data. Two can hold all copies of a record, unless the atlas prevents the damage.
   const unlucky = random.sample(names, random.chance(0.7) ? 1 : 2)
   const storm = random.chance(0.3)
   const perMinute = storm ? random.int(15, 40) : random.int(2, 9)
-  return { unlucky, storm, count: Math.max(1, Math.round((perMinute * safetyMs) / 60_000)) }
+  return { unlucky, storm, count: count ?? Math.max(1, Math.round((perMinute * safetyMs) / 60_000)) }
 }
 
 function drawFault(

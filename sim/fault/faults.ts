@@ -4,13 +4,17 @@ import type { Stage } from '../workload/stage.ts'
 import type { FaultEvent } from './kinds.ts'
 import type { End } from './target.ts'
 
+interface FaultStage extends Pick<Stage, 'world'> {
+  readonly history?: Pick<Stage['history'], 'fault'>
+}
+
 export class Faults<Event extends FaultEvent> {
-  readonly #stage: Pick<Stage, 'history' | 'world'>
+  readonly #stage: FaultStage
   readonly #begin: (event: Event) => End | undefined
   readonly #active = new Set<End>()
   #healed = false
 
-  constructor(stage: Pick<Stage, 'history' | 'world'>, begin: (event: Event) => End | undefined) {
+  constructor(stage: FaultStage, begin: (event: Event) => End | undefined) {
     this.#stage = stage
     this.#begin = begin
   }
@@ -33,11 +37,11 @@ export class Faults<Event extends FaultEvent> {
   #apply(event: Event): void {
     const { world, history } = this.#stage
     world.trace.text(event.kind)
-    const note = history.fault(event)
+    const note = history?.fault(event)
     const undo = this.#begin(event)
     const end = () => {
       if (!this.#active.delete(end)) return
-      note.endedAt = world.time.elapsed()
+      if (note !== undefined) note.endedAt = world.time.elapsed()
       undo?.()
     }
     this.#active.add(end)

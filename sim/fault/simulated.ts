@@ -1,85 +1,38 @@
-/** Applies faults to simulated peers. */
+/** Applies all faults to the simulated peers of a plan, including the faults that damage disks. */
 
 import { background } from '../background.ts'
 import { isJournal } from '../disks/watcher.ts'
 import type { Fleet } from '../fleet.ts'
 import { stateDamaged, wiped } from '../history.ts'
-import type { LinkQuality } from '../world/network.ts'
 import type { Rng } from '../world/random.ts'
 import type { StateDamage } from '../world/state.ts'
 import type { Atlas } from './atlas.ts'
-import { Cuts } from './network.ts'
+import { SimulatedMachines } from './machines.ts'
 import type { End, Harm, HarmedDisk, SimulatedTarget } from './target.ts'
 
 /** The share of flipped bits and cut ends that hit the journal of a stopped peer. */
 const journalShare = 0.5
 
-export class SimulatedPeers implements SimulatedTarget {
+export class SimulatedPeers extends SimulatedMachines implements SimulatedTarget {
   readonly #fleet: Fleet
   readonly #random: Rng
   readonly #atlas: Atlas
-  readonly #cuts: Cuts
-  readonly #slowed = new Set<(from: string, to: string) => Partial<LinkQuality> | undefined>()
 
   constructor(fleet: Fleet, random: Rng, atlas: Atlas) {
-    const { network } = fleet.world
+    super(fleet)
     this.#fleet = fleet
     this.#random = random
     this.#atlas = atlas
-    this.#cuts = new Cuts((cut) => network.setCut(cut))
-    network.setQuality((from, to) => {
-      let quality: Partial<LinkQuality> = {}
-      for (const slowed of this.#slowed) quality = { ...quality, ...slowed(from, to) }
-      return quality
-    })
   }
 
-  sleep(ms: number): Promise<void> {
-    return this.#fleet.world.sleep(ms)
-  }
-
-  cut(isCut: (from: string, to: string) => boolean): End {
-    return this.#cuts.add(isCut)
-  }
-
-  reset(a: string, b: string): void {
-    this.#fleet.world.network.reset(a, b)
-  }
-
-  silence(a: string, b: string): void {
-    this.#fleet.world.network.silence(a, b)
-  }
-
-  silenceAll(peer: string): void {
-    for (const { name } of this.#fleet.peers) this.silence(peer, name)
-  }
-
-  slowLinks(from: readonly string[], to: readonly string[], quality: Partial<LinkQuality>): End {
-    const [senders, receivers] = [new Set(from), new Set(to)]
-    const slowed = (a: string, b: string) => (senders.has(a) && receivers.has(b) ? quality : undefined)
-    this.#slowed.add(slowed)
-    return () => void this.#slowed.delete(slowed)
-  }
-
-  pause(peer: string): End {
-    const paused = this.#fleet.get(peer)
-    paused.pause()
-    return () => paused.resume()
-  }
-
-  kill(peer: string, harm?: Harm): End {
-    this.#fleet.down(peer, 'killed')
+  override kill(peer: string, harm?: Harm): End {
+    const restart = super.kill(peer)
     harm?.(this.#diskOf(peer))
-    return () => this.#fleet.up(peer)
+    return restart
   }
 
   harm(peer: string, harm: Harm): End {
     harm(this.#diskOf(peer))
-    return () => this.#fleet.up(peer)
-  }
-
-  cutPower(peer: string): End {
-    this.#fleet.down(peer, 'power')
     return () => this.#fleet.up(peer)
   }
 
@@ -116,26 +69,6 @@ export class SimulatedPeers implements SimulatedTarget {
       this.#fleet.watcherOf(name).onStateDamage(folderId)
       history.note(name, 'lost', stateDamaged, { topics: [], isEvident })
     })
-  }
-
-  shiftClock(name: string, ms: number): End {
-    const peer = this.#fleet.get(name)
-    peer.skewMs += ms
-    return () => {
-      peer.skewMs -= ms
-    }
-  }
-
-  slowDisk(peer: string, timing: { operationMs: number; syncMs: number }): End {
-    return this.#fleet.get(peer).disk.slow(timing)
-  }
-
-  fillDisk(peer: string, spareBytes: number): End {
-    const { disk } = this.#fleet.get(peer)
-    disk.capacity = disk.used + spareBytes
-    return () => {
-      disk.capacity = Number.POSITIVE_INFINITY
-    }
   }
 
   #diskOf(name: string): HarmedDisk {

@@ -4,7 +4,8 @@
  * schemas, second paths and flows that come and go.
  */
 import { GrapevineError } from '../../node/index.ts'
-import { ProcessDied, type SimulatedPeer } from '../story/peer.ts'
+import type { SimulatedPeer } from '../story/peer.ts'
+import { ProcessDied } from '../story/process.ts'
 import { simulate } from '../story/simulate.ts'
 import {
   endPath,

@@ -1,6 +1,7 @@
 /** The meshes of a linked run, their links, and the flows that are sent and judged. */
+
+import type { SimulatedPeerOptions } from '../story/options.ts'
 import type { SimulatedPeer } from '../story/peer.ts'
-import type { SimulatedPeerOptions } from '../story/simulate.ts'
 
 export type FlowKind = 'queue' | 'log' | 'topic' | 'subject'
 

@@ -1,11 +1,14 @@
 /**
- * A simulated `Peer` for application tests. The peer object and its topic, group and queue handles remain valid across
- * restarts. Subscriptions end when the simulated process ends.
+ * A simulated `Peer` for application tests. The peer object and its handles, such as topics, queues and jobs, remain
+ * valid across restarts. Subscriptions, consumers and workers end when the simulated process ends.
  */
 
+import type { Readable } from 'node:stream'
 import { NamespaceView } from '../../node/base/namespace.ts'
-import { awaitedElsewhere } from '../../node/base/tasks.ts'
+import { invalidOption } from '../../node/base/validate.ts'
 import type {
+  Applied,
+  ApplyOptions,
   Balance,
   ClusterInventory,
   CodecName,
@@ -43,66 +46,46 @@ import type {
   TopicOptions,
   TopicStatus,
 } from '../../node/index.ts'
+import { applyDefinitions, definitionsOf } from '../../node/index.ts'
 import type { CrashKind, DiskCopy, SimPeer } from '../world/peer.ts'
+import { ProcessDied, type Program, type StoryProcess } from './process.ts'
 import {
-  type CallInside,
   exchangeProxy,
   groupProxy,
   iterableProxy,
+  jobProxy,
+  logGroupProxy,
   logProxy,
   producerProxy,
   queueProxy,
+  responderProxy,
   subjectsProxy,
   subscriptionProxy,
   tableProxy,
 } from './proxy.ts'
 
-/** The peer's process crashed during a call, or is not running. A call is not retried in the restarted process. */
-export class ProcessDied extends Error {
-  constructor(name: string) {
-    super(`the process of ${name} that was asked is not running: it was crashed or stopped`)
-    this.name = 'ProcessDied'
-  }
-}
-
-/** Application code that runs inside the peer's simulated process. */
-export type Program = (peer: Peer) => Promise<unknown> | unknown
-
-interface ProcessLife {
-  readonly died: Promise<never>
-  end(): void
-  /** Set by `drain` and `close`. From then on, a failing program no longer fails the simulation. */
-  ending: boolean
-}
-
-export interface StoryHooks {
-  /** Ends the simulation because a program failed. */
-  fail(error: unknown): void
-}
-
 /** A peer in a simulation. It has all methods of a `Peer`, and methods that inject faults. */
 export class SimulatedPeer implements Peer {
   readonly name: string
   readonly #host: SimPeer
-  readonly #hooks: StoryHooks
-  readonly #programs: Program[] = []
-  #life: ProcessLife | undefined
-  #id: PeerId | undefined
+  readonly #process: StoryProcess
 
-  constructor(host: SimPeer, hooks: StoryHooks) {
-    this.name = host.name
-    this.#host = host
-    this.#hooks = hooks
+  /** @internal */
+  constructor(process: StoryProcess) {
+    this.name = process.host.name
+    this.#host = process.host
+    this.#process = process
   }
 
   /** The peer's id, which is also available while the peer is down. The id changes when the disk is wiped. */
   get id(): PeerId {
-    if (this.#id === undefined) throw new ProcessDied(this.name)
-    return this.#id
+    const { id } = this.#process
+    if (id === undefined) throw new ProcessDied(this.name)
+    return id
   }
 
   get running(): boolean {
-    return this.#life !== undefined
+    return this.#process.running
   }
 
   /** All events that the peer has emitted, including events from before a restart. */
@@ -115,26 +98,17 @@ export class SimulatedPeer implements Peer {
    * running normally, the simulation fails.
    */
   run(program: Program): void {
-    this.#programs.push(program)
-    if (this.running) this.#begin(program)
+    this.#process.run(program)
   }
 
   /** Ends the process as SIGKILL does. With `'power'`, simulates a power cut, which can lose unsynced writes. */
   async crash(how: CrashKind = 'killed'): Promise<void> {
-    this.#host.crash(how)
-    this.#life?.end()
-    this.#life = undefined
+    this.#process.crash(how)
   }
 
   /** Starts the peer with its existing disk, crashing it first if it is running. Rejects if `createPeer` would. */
-  async restart(): Promise<void> {
-    await this.crash()
-    const peer = await this.#host.start()
-    this.#id = peer.id
-    const { promise: died, reject } = Promise.withResolvers<never>()
-    died.catch(awaitedElsewhere)
-    this.#life = { died, end: () => reject(new ProcessDied(this.name)), ending: false }
-    for (const program of this.#programs) this.#begin(program)
+  restart(): Promise<void> {
+    return this.#process.restart()
   }
 
   /** Crashes the peer and erases its disk, so that the peer restarts with a new id. */
@@ -230,28 +204,26 @@ export class SimulatedPeer implements Peer {
     const topicNow = () => this.#host.peer.topic(name, options) as Topic<T>
     const ask = <R>(act: () => Promise<R>) => this.#ask(act)
     // Open the topic now, so that an invalid name throws immediately, as on a real peer.
-    const known = this.#within(topicNow)
+    const known = this.#process.within(topicNow)
     return {
       name: known.name,
       publish: (value, settings) => ask(() => topicNow().publish(value, settings)),
       publishMany: (values, settings) => ask(() => topicNow().publishMany(values, settings)),
       subscribe: (settings) =>
         subscriptionProxy(
-          this.#asking(),
-          this.#within(() => topicNow().subscribe(settings)),
+          this.#process.asking(),
+          this.#process.within(() => topicNow().subscribe(settings)),
         ),
       table: async () => {
-        const asking = this.#asking()
+        const asking = this.#process.asking()
         return tableProxy(asking, await asking(() => topicNow().table()))
       },
-      group: (group, settings) =>
-        this.#following(() =>
-          groupProxy(
-            this.#asking(),
-            this.#within(() => topicNow().group(group, settings)),
-          ),
+      group: (group, settings) => this.#process.following(() => topicNow().group(group, settings), groupProxy),
+      respond: (handler, settings) =>
+        responderProxy(
+          this.#process.asking(),
+          this.#process.within(() => topicNow().respond(handler, settings)),
         ),
-      respond: (handler, settings) => this.#within(() => topicNow().respond(handler, settings)),
       configure: (change) => ask(() => topicNow().configure(change)),
       settings: () => ask(() => topicNow().settings()),
       delete: () => ask(() => topicNow().delete()),
@@ -264,26 +236,27 @@ export class SimulatedPeer implements Peer {
   }
 
   readonly queue: Peer['queue'] = <T>(name: string, options?: QueueOptions<CodecName>): Queue<T> => {
-    return this.#following(() =>
-      queueProxy(
-        this.#asking(),
-        this.#within(() => this.#host.peer.queue(name, options) as Queue<T>),
-      ),
-    )
+    const open = (peer: Peer) => peer.queue(name, options) as Queue<T>
+    const job: Queue<T>['job'] = (id) => this.#process.following((peer) => open(peer).job(id), jobProxy)
+    return this.#process.following(open, (ask, inside) => ({ ...queueProxy(ask, inside), job }))
   }
 
   async exchange<T = unknown>(name: string, options?: ExchangeOptions): Promise<Exchange<T>> {
-    const asking = this.#asking()
-    return exchangeProxy(asking, await asking(() => this.#host.peer.exchange<T>(name, options)))
+    let opened = await this.#ask(async (peer) => ({ peer, exchange: await peer.exchange<T>(name, options) }))
+    // The settings are not declared again after a restart, because they may have been changed since.
+    const again = options?.codec === undefined ? {} : { codec: options.codec }
+    return exchangeProxy(opened.exchange.name, (act) =>
+      this.#ask(async (peer) => {
+        if (peer !== opened.peer) opened = { peer, exchange: await peer.exchange<T>(name, again) }
+        return act(opened.exchange)
+      }),
+    )
   }
 
   readonly subjects: Peer['subjects'] = <T>(options?: SubjectsOptions<CodecName>): Subjects<T> =>
-    this.#following(() =>
-      subjectsProxy(
-        this.#asking(),
-        (act) => this.#within(act),
-        this.#within(() => this.#host.peer.subjects<T>(options)),
-      ),
+    this.#process.following(
+      (peer) => peer.subjects<T>(options),
+      (ask, inside) => subjectsProxy(ask, (act) => this.#process.within(act), inside),
     )
 
   exchanges(): Promise<ExchangeSummary[]> {
@@ -291,26 +264,18 @@ export class SimulatedPeer implements Peer {
   }
 
   readonly log: Peer['log'] = <T>(name: string, options?: LogOptions<CodecName>): Log<T> => {
-    return this.#following(() =>
-      logProxy(
-        this.#asking(),
-        this.#within(() => this.#host.peer.log(name, options) as Log<T>),
-      ),
-    )
+    const open = (peer: Peer) => peer.log(name, options) as Log<T>
+    const group: Log<T>['group'] = (...given) =>
+      this.#process.following((peer) => open(peer).group(...given), logGroupProxy)
+    return this.#process.following(open, (ask, inside) => ({ ...logProxy(ask, inside), group }))
   }
 
   logs(): Promise<LogSummary[]> {
     return this.#ask((peer) => peer.logs())
   }
 
-  readonly producer: Peer['producer'] = (id, options) => {
-    return this.#following(() =>
-      producerProxy(
-        this.#asking(),
-        this.#within(() => this.#host.peer.producer(id, options)),
-      ),
-    )
-  }
+  readonly producer: Peer['producer'] = (id, options) =>
+    this.#process.following((peer) => peer.producer(id, options), producerProxy)
 
   transactions(): ReturnType<Peer['transactions']> {
     return this.#ask((peer) => peer.transactions())
@@ -449,20 +414,49 @@ export class SimulatedPeer implements Peer {
 
   events(): AsyncIterable<PeerEvent> {
     return iterableProxy(
-      this.#asking(),
-      this.#within(() => this.#host.peer.events()),
+      this.#process.asking(),
+      this.#process.within((peer) => peer.events()),
     )
   }
 
+  /**
+   * `applyDefinitions()` calls this method, as on a client of a peer in another process.
+   * @internal
+   */
+  applyDefinitions(options: Omit<ApplyOptions, 'peer'>): Promise<Applied> {
+    return this.#ask((peer) => applyDefinitions({ ...options, peer }))
+  }
+
+  /** @internal */
+  definitions(): Promise<object> {
+    return this.#ask(definitionsOf)
+  }
+
+  /**
+   * `createBackup()` calls this method.
+   * @internal
+   */
+  archive(isWhole?: boolean): Promise<Readable> {
+    return this.#ask((peer) => (peer as Peer & Pick<SimulatedPeer, 'archive'>).archive(isWhole))
+  }
+
+  /**
+   * The servers of the protocols ask for this member.
+   * @internal
+   */
+  get broker(): never {
+    throw invalidOption('peer', 'is simulated, and has no real sockets: use `startCluster` of grapevine/testing')
+  }
+
   drain(options?: DrainOptions): Promise<void> {
-    if (this.#life !== undefined) this.#life.ending = true
+    this.#process.expectEnd()
     return this.#ask((peer) => peer.drain(options))
   }
 
   /** Shuts the peer down gracefully and ends its process. */
   async close(): Promise<void> {
-    if (this.#life === undefined) return
-    this.#life.ending = true
+    if (!this.running) return
+    this.#process.expectEnd()
     await this.#ask((peer) => peer.close())
     await this.crash()
   }
@@ -471,43 +465,7 @@ export class SimulatedPeer implements Peer {
     return this.close()
   }
 
-  #within<R>(act: () => R): R {
-    if (!this.running) throw new ProcessDied(this.name)
-    return this.#host.within(act)
-  }
-
-  /** Returns a proxy for the object that `make` creates. The proxy recreates the object after each restart. */
-  #following<Held extends object>(make: () => Held): Held {
-    let held = make()
-    let life = this.#life
-    return new Proxy(held, {
-      get: (_, name) => {
-        if (this.#life !== undefined && this.#life !== life) {
-          held = make()
-          life = this.#life
-        }
-        return Reflect.get(held, name)
-      },
-    })
-  }
-
-  /** Returns a caller that is bound to the current process, so that its calls fail after a restart. */
-  #asking(): CallInside {
-    const life = this.#life
-    return (act) => this.#ask(act, life)
-  }
-
-  async #ask<R>(act: (peer: Peer) => Promise<R>, life = this.#life): Promise<R> {
-    if (life === undefined || life !== this.#life) throw new ProcessDied(this.name)
-    return Promise.race([this.#host.within(() => act(this.#host.peer)), life.died])
-  }
-
-  #begin(program: Program): void {
-    const life = this.#life
-    const peer = this.#host.peer
-    const begun = this.#host.within(async () => program(peer))
-    begun.catch((error) => {
-      if (this.#life === life && !life?.ending) this.#hooks.fail(error)
-    })
+  #ask<R>(act: (peer: Peer) => Promise<R>): Promise<R> {
+    return this.#process.ask(act)
   }
 }

@@ -11,6 +11,7 @@ import type {
   LogGroup,
   Producer,
   Queue,
+  Responder,
   Subjects,
   Subscription,
   Table,
@@ -58,16 +59,35 @@ export function tableProxy<T>(ask: CallInside, inside: Table<T>): Table<T> {
   })
 }
 
-/** The worker starts inside the process, and dies with it. */
+/** The worker starts inside the process, and dies with it. Invalid options throw at once, as on a real peer. */
 function workerProxy(ask: CallInside, start: () => Worker): Worker {
-  const started = ask(async () => start())
+  const refusals: unknown[] = []
+  const started = ask(async () => {
+    try {
+      return start()
+    } catch (error) {
+      refusals.push(error)
+      throw error
+    }
+  })
+  started.catch(awaitedElsewhere)
+  if (refusals.length > 0) throw refusals[0]
   const ended = started.then((worker) => ask(() => worker.ended))
   const drain: Worker['drain'] = (options) => started.then((worker) => ask(() => worker.drain(options)))
   ended.catch(awaitedElsewhere)
   return { ended, drain, [Symbol.asyncDispose]: () => drain() }
 }
 
-function jobProxy(ask: CallInside, inside: JobHandle): JobHandle {
+export function responderProxy(ask: CallInside, inside: Responder): Responder {
+  const ready = ask(() => inside.ready)
+  const ended = ask(() => inside.ended)
+  ready.catch(awaitedElsewhere)
+  ended.catch(awaitedElsewhere)
+  const close = () => ask(() => inside.close())
+  return { ready, ended, close, [Symbol.asyncDispose]: close }
+}
+
+export function jobProxy(ask: CallInside, inside: JobHandle): JobHandle {
   return {
     id: inside.id,
     status: () => ask(() => inside.status()),
@@ -94,14 +114,18 @@ export function groupProxy<T>(ask: CallInside, inside: Group<T>): Group<T> {
   }
 }
 
-export function exchangeProxy<T>(ask: CallInside, inside: Exchange<T>): Exchange<T> {
+/** `use` runs a call inside the process, with that process's handle of the exchange. */
+export function exchangeProxy<T>(
+  name: Exchange<T>['name'],
+  use: <R>(act: (inside: Exchange<T>) => Promise<R>) => Promise<R>,
+): Exchange<T> {
   return {
-    name: inside.name,
-    publish: (value, options) => ask(() => inside.publish(value, options)),
-    bind: (exchange, options) => ask(() => inside.bind(exchange, options)),
-    unbind: (exchange, options) => ask(() => inside.unbind(exchange, options)),
-    configure: (change) => ask(() => inside.configure(change)),
-    delete: () => ask(() => inside.delete()),
+    name,
+    publish: (value, options) => use((inside) => inside.publish(value, options)),
+    bind: (exchange, options) => use((inside) => inside.bind(exchange, options)),
+    unbind: (exchange, options) => use((inside) => inside.unbind(exchange, options)),
+    configure: (change) => use((inside) => inside.configure(change)),
+    delete: () => use((inside) => inside.delete()),
   }
 }
 
@@ -129,7 +153,7 @@ export function subjectsProxy<T>(ask: CallInside, within: <R>(act: () => R) => R
   }
 }
 
-export function logProxy<T>(ask: CallInside, inside: Log<T>): Log<T> {
+export function logProxy<T>(ask: CallInside, inside: Log<T>): Omit<Log<T>, 'group'> {
   return {
     // Keep the log's own fields, by which a transaction recognises the log.
     ...inside,
@@ -145,7 +169,6 @@ export function logProxy<T>(ask: CallInside, inside: Log<T>): Log<T> {
     bind: (options) => ask(() => inside.bind(options)),
     unbind: (target) => ask(() => inside.unbind(target)),
     recover: (options) => ask(() => inside.recover(options)),
-    group: (name, options) => logGroupProxy(ask, inside.group(name, options)),
     configure: (change) => ask(() => inside.configure(change)),
     settings: () => ask(() => inside.settings()),
     status: () => ask(() => inside.status()),
@@ -158,7 +181,7 @@ export function producerProxy(ask: CallInside, inside: Producer): Producer {
   return { id: inside.id, transaction: (run) => ask(() => inside.transaction(run)) }
 }
 
-function logGroupProxy<T>(ask: CallInside, inside: LogGroup<T>): LogGroup<T> {
+export function logGroupProxy<T>(ask: CallInside, inside: LogGroup<T>): LogGroup<T> {
   return {
     log: inside.log,
     name: inside.name,

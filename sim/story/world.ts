@@ -1,33 +1,57 @@
 /** The simulated world of a test. All times are virtual milliseconds. */
+import { checkFunction, invalidArgument, invalidOption } from '../../node/base/validate.ts'
+import { Faults } from '../fault/faults.ts'
+import { beginFault, type FaultEvent } from '../fault/kinds.ts'
+import { SimulatedMachines } from '../fault/machines.ts'
+import type { End, SimulatedTarget } from '../fault/target.ts'
+import type { Recorder } from '../report/recorder.ts'
 import type { LinkQuality } from '../world/network.ts'
 import type { World } from '../world/world.ts'
-import { SimulatedPeer, type StoryHooks } from './peer.ts'
-import type { SimulatedPeerOptions } from './simulate.ts'
+import { type StoryFaults, usualFaultsMs } from './faults.ts'
+import type { TimeLimit } from './limit.ts'
+import { StoryNetwork } from './network.ts'
+import type { SimulatedPeerOptions } from './options.ts'
+import { SimulatedPeer } from './peer.ts'
+import { StoryProcess } from './process.ts'
+import { StorySupervisor } from './supervisor.ts'
 
 type Tuple<N extends number, T extends unknown[] = []> = T['length'] extends N ? T : Tuple<N, [...T, SimulatedPeer]>
 /** The list of peers. Its type is a tuple if the number of peers is known at compile time. */
 export type Peers<N extends number> = number extends N ? SimulatedPeer[] : Tuple<N>
 
+interface Parts {
+  world: World
+  faults: StoryFaults
+  recorder: Recorder | undefined
+  limit: TimeLimit
+  /** Ends the simulation because a program failed. */
+  fail(error: unknown): void
+}
+
 const friendsWanted = 3
+const usualWaitMs = 60_000
 
 /** The peers, the network and the virtual time of a simulation. */
 export class SimulatedWorld<N extends number = number> {
   /** The peers, in the order in which they were added. The initial peers are already running and connected. */
   readonly peers: Peers<N>
   readonly #world: World
-  readonly #hooks: StoryHooks
+  readonly #parts: Parts
+  readonly #supervisor: StorySupervisor
+  readonly #machines: SimulatedMachines
   readonly #all: SimulatedPeer[] = []
-  /** The side of the network partition that each peer is on, by peer name. */
-  #sides = new Map<string, number>()
-  readonly #cuts = new Set<string>()
   readonly #clusters = new Map<string, string | undefined>()
-  readonly #links = new Map<string, Partial<LinkQuality>>()
+  readonly #network: StoryNetwork
+  #isPlaying = false
 
-  constructor(world: World, hooks: StoryHooks) {
-    this.#world = world
-    this.#hooks = hooks
+  /** @internal */
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#world = parts.world
+    this.#supervisor = new StorySupervisor(parts.world)
+    this.#machines = new SimulatedMachines(this.#supervisor)
+    this.#network = new StoryNetwork(this.#machines, parts.recorder)
     this.peers = this.#all as Peers<N>
-    world.network.setQuality((from, to) => this.#links.get(linkOf(from, to)) ?? {})
   }
 
   get seed(): number | string {
@@ -53,13 +77,17 @@ export class SimulatedWorld<N extends number = number> {
 
   /** Starts another peer, which joins its cluster through up to three running peers. */
   async addPeer({ cluster, ...options }: SimulatedPeerOptions = {}): Promise<SimulatedPeer> {
+    if (this.#clusters.has(options.name ?? `p${this.#all.length}`))
+      throw invalidOption('name', 'is the name of another peer: give each peer its own')
     const join = this.#world.peers
       .filter(({ name, running }) => running && this.#clusters.get(name) === cluster)
       .slice(-3)
     // With the usual watermark, the bytes that `fillDisk` leaves could not be used.
     const secret = options.production && { mesh: `the secret of the simulated cluster ${cluster}` }
     const host = this.#world.addPeer({ minFreeBytes: 1, ...secret, ...options, isNamed: true, join })
-    const peer = new SimulatedPeer(host, this.#hooks)
+    const process = new StoryProcess(host, this.#parts.fail)
+    const peer = new SimulatedPeer(process)
+    this.#supervisor.add(process)
     this.#all.push(peer)
     this.#clusters.set(peer.name, cluster)
     await peer.restart()
@@ -67,19 +95,60 @@ export class SimulatedWorld<N extends number = number> {
   }
 
   sleep(ms: number): Promise<void> {
+    this.#parts.limit.allow(ms)
     return this.#world.sleep(ms)
   }
 
   /**
-   * Waits until `condition` is truthy, checking every 50 ms. After `withinMs` (default 60,000), rejects with an error
-   * that includes `what`.
+   * Waits until `condition` is truthy. Checks every 50 ms, and every second after the first minute. After `withinMs`
+   * (default 60,000), rejects with an error that includes `what`.
    */
   async until(
     condition: () => unknown,
-    { withinMs = 60_000, what = String(condition) }: { withinMs?: number; what?: string } = {},
+    { withinMs = usualWaitMs, what = String(condition) }: { withinMs?: number; what?: string } = {},
   ): Promise<void> {
-    if (await this.#world.until(async () => Boolean(await condition()), withinMs)) return
+    checkFunction('condition', condition)
+    if (withinMs > usualWaitMs) this.#parts.limit.allow(withinMs)
+    const isTrue = async () => Boolean(await condition())
+    if (await this.#world.until(isTrue, Math.min(withinMs, usualWaitMs))) return
+    if (withinMs > usualWaitMs && (await this.#world.until(isTrue, withinMs - usualWaitMs, 1_000))) return
     throw new Error(`not so after ${withinMs} virtual ms: ${what}`)
+  }
+
+  /** Puts a text on the timeline of the report. A mark from a program names its peer. */
+  mark(text: string): void {
+    this.#parts.recorder?.mark(String(text), this.#world.time.current()?.name)
+  }
+
+  /**
+   * Plays the faults of the option `faults` for `forMs` (default 20,000), and then ends them. Resolves when the peers
+   * that they stopped run again and are connected. Programs restart with their peers. Meanwhile, a call from the story
+   * to a peer can fail with `ProcessDied`, or wait for the end of a pause.
+   */
+  async playFaults({ forMs = usualFaultsMs }: { forMs?: number } = {}): Promise<void> {
+    if (!Number.isSafeInteger(forMs) || forMs < 1) throw invalidArgument('forMs', forMs, 'a whole number of ms from 1')
+    if (this.#isPlaying || this.#world.time.current() !== undefined)
+      throw new Error('playFaults() was called from a program, or twice at once: await each call in the story')
+    const events = this.#parts.faults.next(this.#world.peers, forMs)
+    const faults = new Faults({ world: this.#world }, (event) => this.#begin(event))
+    this.#isPlaying = true
+    faults.play(events.map((event) => ({ ...event, at: this.now + event.at })))
+    await this.sleep(forMs)
+    faults.heal()
+    this.#isPlaying = false
+    await this.until(() => this.#supervisor.isSettled, { what: 'the peers that faults stopped have started again' })
+    // Behind the story's own partition, the peers may never have enough friends.
+    if (this.#network.isWhole) await this.connected()
+  }
+
+  #begin(event: FaultEvent): End {
+    const noteEnd = this.#parts.recorder?.fault(event)
+    // The options have refused the kinds that need the rest of a target.
+    const end = beginFault(this.#machines as unknown as SimulatedTarget, event)
+    return () => {
+      noteEnd?.()
+      end?.()
+    }
   }
 
   /**
@@ -87,28 +156,25 @@ export class SimulatedWorld<N extends number = number> {
    * are not listed form one additional group.
    */
   async partition(...groups: readonly (readonly SimulatedPeer[])[]): Promise<void> {
-    this.#sides = new Map(groups.flatMap((group, side) => group.map((peer) => [peer.name, side])))
-    this.#recut()
+    const sides = groups.map((group) => group.map(({ name }) => name))
+    this.#network.partition(
+      sides,
+      this.#all.map(({ name }) => name),
+    )
   }
 
   /** Cuts the link between two peers in both directions. With `oneWay`, cuts only the traffic from `from` to `to`. */
   async cut(from: SimulatedPeer, to: SimulatedPeer, { oneWay = false } = {}): Promise<void> {
-    this.#cuts.add(linkOf(from.name, to.name))
-    if (!oneWay) this.#cuts.add(linkOf(to.name, from.name))
-    this.#recut()
+    this.#network.cut(from.name, to.name, oneWay)
   }
 
   async link(a: SimulatedPeer, b: SimulatedPeer, quality: Partial<LinkQuality>): Promise<void> {
-    this.#links.set(linkOf(a.name, b.name), quality)
-    this.#links.set(linkOf(b.name, a.name), quality)
+    this.#network.link(a.name, b.name, quality)
   }
 
   /** Ends the network partition, restores all cut links, and resets every link to the default quality. */
   async heal(): Promise<void> {
-    this.#sides = new Map()
-    this.#cuts.clear()
-    this.#links.clear()
-    this.#recut()
+    this.#network.heal()
   }
 
   /**
@@ -162,13 +228,4 @@ export class SimulatedWorld<N extends number = number> {
   #running(): SimulatedPeer[] {
     return this.#all.filter((peer) => peer.running)
   }
-
-  #recut(): void {
-    const side = (name: string) => this.#sides.get(name) ?? -1
-    this.#world.network.setCut((from, to) => side(from) !== side(to) || this.#cuts.has(linkOf(from, to)))
-  }
-}
-
-function linkOf(from: string, to: string): string {
-  return `${from} ${to}`
 }

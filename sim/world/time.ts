@@ -136,7 +136,7 @@ export class VirtualTime {
 
   install(random: () => number): void {
     if (this.#installed || globalThis.setTimeout !== real.setTimeout)
-      throw new Error('a simulation is running already in this process')
+      throw new Error('a simulation is running already in this process, or fake timers are on: end that first')
     this.#installed = true
     const start = (act: (...args: unknown[]) => void, ms: number, args: unknown[], every: boolean) => {
       const delay = Math.max(1, Number(ms) || 0)

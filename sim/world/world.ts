@@ -50,6 +50,8 @@ export class World {
   /** Returns the tracer that observes the batches of a peer. */
   tracerOf: ((peer: SimPeer) => Tracer) | undefined
   onLife: ((peer: SimPeer, what: Life) => void) | undefined
+  /** While this returns true, no timer fires and virtual time stands still. */
+  isHeld: (() => boolean) | undefined
   #failure: unknown
 
   constructor({ seed, quality = {}, strain = {}, endpoints = {}, startMs }: WorldOptions) {
@@ -128,7 +130,7 @@ export class World {
         act()
       }
       const turn = () => {
-        if (over) return
+        if (over || this.isHeld?.()) return
         try {
           if (done() || !this.#step()) return end(resolve)
           this.steps++

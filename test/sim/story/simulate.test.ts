@@ -4,9 +4,9 @@ import { setTimeout as startTimer } from 'node:timers'
 import { scheduler, setInterval as ticks, setTimeout as wait } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import * as assert from 'uvu/assert'
-import { isError } from '../../node/index.ts'
-import { ProcessDied, simulate } from '../../sim/index.ts'
-import { suite } from '../helper/suite.ts'
+import { isError } from '../../../node/index.ts'
+import { ProcessDied, simulate } from '../../../sim/index.ts'
+import { suite } from '../../helper/suite.ts'
 
 const test = suite('sim')
 
@@ -18,7 +18,7 @@ async function rejection(promise: Promise<unknown>): Promise<Error> {
 }
 
 test('a program in CommonJS can load it', () => {
-  assert.is(createRequire(import.meta.url)('../../sim/index.ts').simulate, simulate)
+  assert.is(createRequire(import.meta.url)('../../../sim/index.ts').simulate, simulate)
 })
 
 test('peers are started, connected and pass records to each other', () =>
