@@ -1,6 +1,6 @@
 /** Runs the guide's test of a worker under the real test runners, each in a process of its own. */
 import { execFile } from 'node:child_process'
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { blocksOf, modules, root, textOf } from '../../helper/manual.ts'
@@ -50,7 +50,6 @@ const runners = {
 
 /** Vitest leaves an installed package to Node, and must treat this checkout in the same way. */
 const vitestConfig = `export default {
-  cacheDir: 'cache',
   test: { testTimeout: 120_000, server: { deps: { external: [/\\/(sim|node)\\/index\\./] } } },
 }`
 
@@ -65,7 +64,9 @@ for (const [runner, { args, ending, totals }] of Object.entries(runners))
       writeFileSync(join(folder, 'worker.test.ts'), source + further + ending)
       writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
       writeFileSync(join(folder, 'vitest.config.js'), vitestConfig)
-      symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'), 'junction')
+      mkdirSync(join(folder, 'node_modules'))
+      for (const name of ['vitest', 'uvu'])
+        symlinkSync(join(root, 'node_modules', name), join(folder, 'node_modules', name), 'junction')
       const env = { ...process.env, NO_COLOR: '1' }
       const { code, output } = await new Promise<{ code: unknown; output: string }>((resolve) => {
         execFile(process.execPath, args, { cwd: folder, env, signal }, (error, out, err) =>
