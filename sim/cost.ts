@@ -84,7 +84,7 @@ async function startServices(world: World, onMessage: () => void): Promise<Servi
 }
 
 /** `act` resolves with its number of messages. */
-async function counted(world: World, act: () => Promise<number>): Promise<Costs> {
+export async function counted(world: World, act: () => Promise<number>): Promise<Costs> {
   const costs = Object.fromEntries(kinds.map((kind) => [kind, 0])) as Costs
   const addDisks = (sign: number) => {
     for (const { disk } of world.peers) {

@@ -52,8 +52,8 @@ export const syncMutants: Mutant[] = [
   {
     name: 'forward-before-holding-the-body',
     file: 'node/network/sync/broadcast.ts',
-    find: '        if (settle !== undefined) pendingHeads.add(head, settle)\n',
-    replace: '        settle?.(TopicValidatorResult.Accept)\n',
+    find: "pendingHeads.add(onward, verdict === 'fetch' && onward.body !== undefined)",
+    replace: 'this.forwarding.forward(onward)',
     breaks: 'G4',
     why: 'friends are told of what cannot be had here',
   },

@@ -25,6 +25,8 @@ export const friendsLimits = {
   foundKeptMs: 300 * second,
   /** Changes within this time are combined into one run of the friend policy. */
   decideMs: 20,
+  /** Replaces `decideMs` for changes of presence cards in a large mesh. */
+  decideLargeMs: 500,
   /** The time allowed for a `bye` frame to arrive before the connection is closed. */
   farewellMs: 200,
   /** The maximum number of addresses in the `join` option. A longer list is rejected. */
@@ -60,6 +62,9 @@ export const friendsLimits = {
   /** How long new presence cards, and renewals of cards, are collected before they are forwarded together. */
   cardSpreadMs: 100,
   renewalSpreadMs: 2 * second,
+  /** After this many new cards were forwarded together, the next cards are collected for `cardBurstSpreadMs`. */
+  cardBurstMin: 10,
+  cardBurstSpreadMs: 400,
   /** A new friend is sent all presence cards if there are at most this many. Otherwise it is sent a digest first. */
   meetingCards: 32,
   /** When cards are compared by fingerprints, a range with at most this many cards is listed instead of divided. */

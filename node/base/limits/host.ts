@@ -129,8 +129,6 @@ export const hostLimits = {
   /** The minimum time between two reports of the same refused address, and how many addresses are tracked for that. */
   refusedEveryMs: 10 * second,
   refusedRemembered: 1_000,
-  /** How often disconnected peers are deleted from libp2p's peer store. */
-  peerStoreSweepMs: 60 * second,
 
   /**
    * Limits for discovery on this machine: how often the rendezvous directory is scanned, how many files are read, and

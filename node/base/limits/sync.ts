@@ -57,8 +57,19 @@ export const syncLimits = {
    * their batches.
    */
   pendingHeadsMax: 10_000,
-  /** How long a gossip message is held. gossipsub forgets a message after 5 heartbeats of 1 s. */
+  /** How long a gossip message is held. */
   pendingHeadMs: 5 * second,
+  /** The feeds for which a peer remembers its parent, and each friend's wish. A forgotten feed is flooded once more. */
+  gossipTreesMax: 4_096,
+  /** A peer tells one of its friends this often which gossiped feeds have grown. */
+  gossipHaveMs: 200,
+  /**
+   * A batch that a friend has reported is fetched from it after this time, plus twice the batch's usual time from its
+   * author. The friend then becomes the feed's parent (guess).
+   */
+  gossipPatienceMs: 100,
+  /** A parent that was late is not chosen again for this long. A feed counts as idle after the same time (guess). */
+  gossipLateMs: 30 * second,
 
   /**
    * The largest timestamp on the wire (the year 10889). A `Date` can hold it even after a record's time offset is
@@ -66,7 +77,7 @@ export const syncLimits = {
    */
   timeMsMax: 2 ** 48 - 1,
   /** Cached pairs of public key and peer id, at 300 B each. */
-  identitiesMax: 1_000,
+  identitiesMax: 10_000,
   /** Cached ids of feeds, at 400 B each. Each batch of a further feed costs a hash. */
   feedIdsMax: 10_000,
   /**

@@ -5,7 +5,6 @@
 import { reader } from 'protons-runtime'
 import { Uint8ArrayList } from 'uint8arraylist'
 import type { FeedId, TopicName } from '../types.ts'
-import { sameBytes } from './bytes.ts'
 import { WireError } from './error.ts'
 import { delimitedTag, MessageReader, MessageWriter, varintTag } from './protobuf.ts'
 import { readTopic } from './topic.ts'
@@ -22,6 +21,14 @@ export interface FrontierEntry {
   base: number
   last: number
   mark: Uint8Array
+}
+
+export interface HaveEntry {
+  topic: TopicName
+  feed: FeedId
+  last: number
+  /** The time that a batch takes from its author to the sender, or infinity if that is unknown. */
+  distanceMs: number
 }
 
 export type EndReason = 'done' | 'gone' | 'unknown'
@@ -57,6 +64,12 @@ export type Frame =
   | { type: 'fork'; topic: TopicName; a: Uint8Array; b: Uint8Array }
   /** Proves a fork with heads of different numbers. */
   | { type: 'split'; topic: TopicName; a: Uint8Array; b: Uint8Array }
+  /** The feeds that have grown at the sender since its last `have`. */
+  | { type: 'have'; entries: HaveEntry[] }
+  /** Asks the receiver to forward the feed's gossip. */
+  | { type: 'graft'; feed: FeedId }
+  /** Asks the receiver not to forward the feed's gossip. */
+  | { type: 'prune'; feed: FeedId }
 
 export type FrameOf<T extends Frame['type']> = Extract<Frame, { type: T }>
 
@@ -74,10 +87,15 @@ const kinds = {
   fork: 11,
   pushed: 12,
   split: 13,
+  have: 14,
+  graft: 15,
+  prune: 16,
 }
 
 export const bucketCount = 256
 export const markBytes = 8
+/** A longer distance counts as unknown. It arises when parents form a circle for a moment. */
+const distanceMsMax = 60_000
 
 export type Piece = FrameOf<'batch' | 'chunk' | 'pushed'>
 
@@ -140,6 +158,13 @@ function bodyOf(frame: Exclude<Frame, Piece>): Uint8Array {
     case 'fork':
     case 'split':
       out.text(1, frame.topic).bytes(2, frame.a).bytes(3, frame.b)
+      break
+    case 'have':
+      for (const entry of frame.entries) out.bytes(1, encodeHave(entry))
+      break
+    case 'graft':
+    case 'prune':
+      out.bytes(1, feedBytes(frame.feed))
       break
     default:
       frame satisfies never
@@ -246,6 +271,21 @@ const decoders: Record<number, (m: MessageReader) => Frame> = {
   [kinds.cancel]: (m) => ({ type: 'cancel', id: m.int(1) }),
   [kinds.fork]: (m) => ({ type: 'fork', topic: readTopic(m.text(1)), a: m.bytes(2), b: m.bytes(3) }),
   [kinds.split]: (m) => ({ type: 'split', topic: readTopic(m.text(1)), a: m.bytes(2), b: m.bytes(3) }),
+  [kinds.have]: (m) => ({ type: 'have', entries: m.all(1).map(haveOf) }),
+  [kinds.graft]: (m) => ({ type: 'graft', feed: feedOf(m, 1) }),
+  [kinds.prune]: (m) => ({ type: 'prune', feed: feedOf(m, 1) }),
+}
+
+function encodeHave({ topic, feed, last, distanceMs }: HaveEntry): Uint8Array {
+  const out = new MessageWriter().text(1, topic).bytes(2, feedBytes(feed)).int(3, last)
+  if (distanceMs <= distanceMsMax) out.int(4, Math.round(distanceMs))
+  return out.finish()
+}
+
+function haveOf(bytes: Uint8Array): HaveEntry {
+  const m = new MessageReader(bytes)
+  const distanceMs = m.has(4) ? m.int(4) : Number.POSITIVE_INFINITY
+  return { topic: readTopic(m.text(1)), feed: feedOf(m, 2), last: m.int(3), distanceMs }
 }
 
 function printOf(bytes: Uint8Array): TopicPrint {
@@ -272,15 +312,10 @@ export function encodeAnnouncement(announcement: Announcement): Uint8Array {
   return out.finish()
 }
 
-/**
- * Throws `WireError` unless the encoding is exactly ours, because gossipsub would treat each alternative encoding of an
- * announcement as a new message.
- */
+/** Throws `WireError`. */
 export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   const m = new MessageReader(bytes)
-  const announcement: Announcement = { head: m.bytes(1), body: m.has(2) ? m.bytes(2) : undefined }
-  if (!sameBytes(encodeAnnouncement(announcement), bytes)) throw new WireError('an announcement in an odd encoding')
-  return announcement
+  return { head: m.bytes(1), body: m.has(2) ? m.bytes(2) : undefined }
 }
 
 function feedBytes(feed: FeedId): Uint8Array {

@@ -98,6 +98,7 @@ export class Friends implements LinkHandler {
   readonly #removeListeners: Off[]
   readonly #decideInterval: Timer
   #decideTimer: Timer | undefined
+  #decideLaterTimer: Timer | undefined
   #trialAt: number
   #lostTrialAt: number
   #left: Promise<void> | undefined
@@ -159,7 +160,7 @@ export class Friends implements LinkHandler {
         this.#friendships.onDisconnect(peer)
         this.#decideSoon()
       }),
-      cards.onChange(() => this.#decideSoon()),
+      cards.onChange(() => this.#onCardChange()),
     ]
     this.#links = links(host, friendsProtocol, this)
     this.#decideInterval = everyPaced(clock, limits.friendTickMs, () => this.#decide())
@@ -173,6 +174,10 @@ export class Friends implements LinkHandler {
   /** Unlike `list`, this includes the friends that are being dialled again. */
   ids(): PeerId[] {
     return this.#sources.friendTable.all().map(({ peer }) => peer)
+  }
+
+  roundTripMsTo(peer: PeerId): number | undefined {
+    return this.#friendTable.get(peer)?.rttMs
   }
 
   reachability(): Reachability {
@@ -327,6 +332,7 @@ export class Friends implements LinkHandler {
     for (const off of this.#removeListeners) off()
     this.#decideInterval.cancel()
     this.#decideTimer?.cancel()
+    this.#decideLaterTimer?.cancel()
     this.#friendships.close()
     this.#dialler.close()
     this.#reconnect.close()
@@ -443,7 +449,16 @@ export class Friends implements LinkHandler {
     this.#decideTimer ??= this.#host.clock.after(limits.decideMs, () => this.#decide())
   }
 
+  /** While a large mesh starts, each card could change a successor in a ring, and cause another dial. */
+  #onCardChange(): void {
+    if (this.#closed || this.#left !== undefined) return
+    if (!this.#cards.isLarge) this.#decideSoon()
+    else this.#decideLaterTimer ??= this.#host.clock.after(limits.decideLargeMs, () => this.#decide())
+  }
+
   #decide(): void {
+    this.#decideLaterTimer?.cancel()
+    this.#decideLaterTimer = undefined
     this.#decideTimer?.cancel()
     this.#decideTimer = undefined
     if (this.#left !== undefined) return

@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import { privateKeyFromRaw } from '@libp2p/crypto/keys'
-import { type Identify, identify } from '@libp2p/identify'
 import type { Libp2p } from '@libp2p/interface'
 import { createLibp2p, type ServiceFactoryMap } from 'libp2p'
 import { limits } from '../../base/limits.ts'
@@ -36,7 +35,7 @@ const partsUsed = [
   'transportManager.dialTransportForMultiaddr',
 ]
 
-export type HostLibp2p = Libp2p<{ identify: Identify; pubsub: GossipSub; parts: Parts }>
+export type HostLibp2p = Libp2p<{ pubsub: GossipSub; parts: Parts }>
 
 export interface LibraryOptions extends HostOptions {
   traffic: Traffic
@@ -89,10 +88,9 @@ export async function assemble(options: LibraryOptions): Promise<HostLibp2p> {
     wrongPeers: new WeakSet(),
     cutOff: new WeakSet(),
   }
-  return createLibp2p({
+  const libp2p = await createLibp2p({
     start: false,
     logger: network.logger,
-    nodeInfo: { name: 'grapevine', userAgent: 'grapevine' },
     // Pass the public key too. libp2p would otherwise derive it in JavaScript, which takes 30 ms in a new process.
     privateKey: privateKeyFromRaw(Buffer.concat([options.seed, signingKeyOf(options.seed).publicKey])),
     addresses: { listen: [...options.listen] },
@@ -113,7 +111,6 @@ export async function assemble(options: LibraryOptions): Promise<HostLibp2p> {
     // `node/network/friends` detects dead peers. libp2p's connection monitor would open a new stream for each ping.
     connectionMonitor: { enabled: false },
     services: {
-      identify: identify(),
       pubsub: boundedGossipsub(options.gossipTopics, ports.clock),
       // Expose internal components. They are wrapped in a plain object, because libp2p starts every service and
       // would otherwise start the components a second time.
@@ -123,5 +120,8 @@ export async function assemble(options: LibraryOptions): Promise<HostLibp2p> {
         return { addressManager, transportManager, components, watch }
       },
     },
-  }) as Promise<HostLibp2p>
+  })
+  // libp2p notes the protocol of every new stream. Nothing reads those notes, and they would stay for ever.
+  libp2p.peerStore.merge = async () => undefined as never
+  return libp2p as HostLibp2p
 }

@@ -3,10 +3,10 @@
  * encryption".
  */
 import { type GossipSub, type GossipSubComponents, gossipsub, StrictNoSign } from '@chainsafe/libp2p-gossipsub'
-import type { Connection, PeerId as LibPeerId, Stream } from '@libp2p/interface'
+import { type Connection, type PeerId as LibPeerId, type Stream, serviceDependencies } from '@libp2p/interface'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
-import { sha256 } from '../../base/wire/bytes.ts'
+import type { Components } from './assemble.ts'
 import type { GossipTopics } from './gossip-topics.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { requireParts } from './library.ts'
@@ -18,11 +18,12 @@ interface Internals {
   streamsInbound: Map<string, { rawStream: Stream }>
   handleReceivedRpc(from: LibPeerId, rpc: Rpc): Promise<void>
   handleReceivedSubscription(from: LibPeerId, topic: string, subscribe: boolean): boolean
-  handleReceivedMessage(from: LibPeerId, message: RpcMessage): Promise<void>
+  handleReceivedMessage(): Promise<void>
   onPeerConnected(peer: LibPeerId, connection: Connection): void
   onPeerDisconnected(peer: LibPeerId): void
+  createOutboundStream(peer: LibPeerId, connection: Connection): Promise<void>
+  [serviceDependencies]: string[]
   heartbeat(): Promise<void>
-  publish(topic: string, data: Uint8Array): Promise<unknown>
   subscribe(topic: string): void
   unsubscribe(topic: string): void
   stop(): Promise<void>
@@ -37,43 +38,31 @@ const parts = [
   'handleReceivedMessage',
   'onPeerConnected',
   'onPeerDisconnected',
+  'createOutboundStream',
   'heartbeat',
-  // `node/network/sync` uses the next two parts.
+  // `node/network/sync` uses the next three parts.
   'topics',
-  'reportMessageValidationResult',
+  'mesh',
+  'sendRpc',
 ]
 
 interface Rpc {
   subscriptions?: { topic?: string; subscribe?: boolean }[]
 }
 
-interface RpcMessage {
-  from?: Uint8Array
-  key?: Uint8Array
-  seqno?: Uint8Array
-  signature?: Uint8Array
-}
-
 export function boundedGossipsub(
   allowedTopics: GossipTopics,
   clock: Clock,
-): (components: GossipSubComponents) => GossipSub {
+): (components: GossipSubComponents & Pick<Components, 'events'>) => GossipSub {
   const create = gossipsub({
     globalSignaturePolicy: StrictNoSign,
-    msgIdFn: (message) => sha256(message.data),
     allowedTopics,
-    asyncValidation: true,
-    floodPublish: true,
-    batchPublish: true,
-    allowPublishToZeroTopicPeers: true,
-    ignoreDuplicatePublishError: true,
-    emitSelf: false,
     fallbackToFloodsub: false,
     doPX: false,
     // `node/network/friends` decides which connections to close, so tags are unused. Each tag would cost a peer store
     // write.
     tagMeshPeers: false,
-    // Batch heads are small, so an extra copy costs little, whereas a gossipsub mesh with few links loses messages.
+    // The mesh carries a feed's first batches, until its tree has formed.
     D: 4,
     Dlo: 3,
     Dhi: 6,
@@ -82,8 +71,6 @@ export function boundedGossipsub(
     // gossipsub's default back-off times are meant for networks of thousands of peers.
     pruneBackoff: 10_000,
     unsubcribeBackoff: 2_000,
-    // Disables IDONTWANT, because no message reaches this size.
-    idontwantMinDataSize: limits.gossipRpcBytesMax,
     idontwantMaxMessages: 512,
     maxInboundStreams: 4,
     maxOutboundStreams: 4,
@@ -109,14 +96,11 @@ export function boundedGossipsub(
     requireParts('@chainsafe/libp2p-gossipsub', pubsub, parts)
     // The library copies the list once, so it would ignore the topics that we join later.
     inner.allowedTopics = allowedTopics
-    const handle = inner.handleReceivedMessage.bind(pubsub)
-    inner.handleReceivedMessage = async (from, message) => {
-      // Batches have their own signatures. `StrictNoSign` forbids these fields, but the library accepts `from`.
-      if (message.from ?? message.key ?? message.seqno ?? message.signature) return
-      await handle(from, message)
-    }
+    // `node/network/sync` replaces this method, and no message may be forwarded before that.
+    inner.handleReceivedMessage = async () => undefined
     keepOtherSubscriptions(inner, allowedTopics)
     beatWhileActive(inner, clock)
+    meetAtOnce(inner, components.events)
     const stop = inner.stop.bind(pubsub)
     inner.stop = async () => {
       const { status } = inner
@@ -125,6 +109,27 @@ export function boundedGossipsub(
       clearTimeout(status.heartbeatTimeout)
     }
     return pubsub
+  }
+}
+
+/**
+ * Opens a stream on each new connection. The library would first wait for the identify protocol, although all peers of
+ * a cluster speak gossipsub, and would then open the streams to all peers one after another.
+ */
+function meetAtOnce(inner: Internals, events: Components['events']): void {
+  inner[serviceDependencies] = []
+  events.addEventListener('connection:open', ({ detail }) => inner.onPeerConnected(detail.remotePeer, detail))
+  events.addEventListener('peer:disconnect', ({ detail }) => inner.onPeerDisconnected(detail))
+  const create = inner.createOutboundStream.bind(inner)
+  const opening = new Map<string, Promise<void>>()
+  inner.createOutboundStream = async (peer, connection) => {
+    const id = peer.toString()
+    const earlier = opening.get(id) ?? Promise.resolve()
+    const opened = earlier.then(async () => {
+      await create(peer, connection)
+      if (opening.get(id) === opened) opening.delete(id)
+    })
+    opening.set(id, opened)
   }
 }
 
@@ -139,7 +144,6 @@ function beatWhileActive(inner: Internals, clock: Clock): void {
     }
   }
   inner.handleReceivedRpc = noting(inner.handleReceivedRpc)
-  inner.publish = noting(inner.publish)
   inner.subscribe = noting(inner.subscribe)
   inner.unsubscribe = noting(inner.unsubscribe)
   inner.onPeerConnected = noting(inner.onPeerConnected)

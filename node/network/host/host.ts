@@ -116,7 +116,7 @@ class Libp2pHost implements Host {
   /** A second queue, because dials in the first queue wait for connections to their relays. */
   readonly #directDials: DialQueue
   #addressBook: (peer: PeerId) => readonly string[] = () => []
-  #timers: Timer[] = []
+  #gossipRepair: Timer | undefined
   readonly #onOpen: (event: CustomEvent<Connection>) => void
   #stopped: Promise<void> | undefined
 
@@ -154,13 +154,7 @@ class Libp2pHost implements Host {
     if (this.#options.listen.some(isWebSocket)) await this.wide?.loadWebSockets()
     await this.wide?.start()
     await libp2p.start()
-    this.#timers = [
-      repairGossipStreams(libp2p.services.pubsub, clock, () => libp2p.getConnections()),
-      clock.every(
-        limits.peerStoreSweepMs,
-        () => void this.#sweepPeerStore().catch(clock.tasks.reporting('sweep the peer store')),
-      ),
-    ]
+    this.#gossipRepair = repairGossipStreams(libp2p.services.pubsub, clock, () => libp2p.getConnections())
     libp2p.addEventListener('connection:open', this.#onOpen)
   }
 
@@ -309,7 +303,7 @@ class Libp2pHost implements Host {
   }
 
   async #stop(): Promise<void> {
-    for (const timer of this.#timers) timer.cancel()
+    this.#gossipRepair?.cancel()
     this.#dials.close()
     this.#directDials.close()
     this.libp2p.removeEventListener('connection:open', this.#onOpen)
@@ -318,7 +312,8 @@ class Libp2pHost implements Host {
   }
 
   #preferred(peer: PeerId): Connection[] {
-    return preferredFirst(this.libp2p.getConnections(), this.id, peer)
+    // libp2p finds a peer by the text of its id, and parsing that text would cost more than the search.
+    return preferredFirst(this.libp2p.getConnections(peer as never), this.id, peer)
   }
 
   #closeDuplicates(peer: PeerId): void {
@@ -329,18 +324,6 @@ class Libp2pHost implements Host {
       within(this.clock, limits.hangUpMs, (signal) => connection.close({ signal })).catch((error) =>
         connection.abort(error),
       )
-    }
-  }
-
-  /** Deletes disconnected peers from libp2p's peer store, which would otherwise keep them in memory for ever. */
-  async #sweepPeerStore(): Promise<void> {
-    const connected = new Set(this.connected())
-    try {
-      for (const { id } of await this.libp2p.peerStore.all()) {
-        if (!connected.has(id.toString() as PeerId)) await this.libp2p.peerStore.delete(id)
-      }
-    } catch {
-      // A peer record that is in use now is deleted by the next sweep.
     }
   }
 }

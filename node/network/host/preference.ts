@@ -8,6 +8,7 @@ import { isRelayed } from './address.ts'
 export function preferredFirst(connections: readonly Connection[], self: PeerId, peer: PeerId): Connection[] {
   const lower = self < peer ? 'outbound' : 'inbound'
   const open = connections.filter(({ status, remotePeer }) => status === 'open' && remotePeer.toString() === peer)
+  if (open.length < 2) return open
   return open.toSorted(
     (a, b) =>
       Number(isStale(a, open)) - Number(isStale(b, open)) ||

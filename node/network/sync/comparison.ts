@@ -47,6 +47,8 @@ export class Comparison {
    * other side can never fetch those feeds, so the peers are in sync if this is the only difference.
    */
   readonly #emptiedDifference = new Map<TopicName, Uint8Array>()
+  /** When the friend last reported new batches of each topic in a `have` frame. */
+  readonly #haveAt = new Map<TopicName, number>()
   readonly #partialFrontiers = new Map<TopicName, TheirFrontier>()
   readonly #questions = new Map<TopicName, { question: number; answered: boolean; everAnswered: boolean }>()
   #lastQuestion = 0
@@ -104,6 +106,7 @@ export class Comparison {
     this.#questions.delete(topic)
     this.#frontierSentAt.delete(topic)
     this.#manyFeedsAt.delete(topic)
+    this.#haveAt.delete(topic)
     this.#bucketsCompared.delete(topic)
     this.#partialFrontiers.delete(topic)
     this.#emptiedDifference.delete(topic)
@@ -163,9 +166,15 @@ export class Comparison {
     if (frame.ask !== 0) this.#sendPrints(topics, { answer: frame.ask })
   }
 
+  onHave(topic: TopicName): void {
+    this.#haveAt.set(topic, this.#now())
+  }
+
   /** The prints of a log differ for as long as its leader sends batches. A replica compares once it stands still. */
   #isWorthComparing(topic: TopicName, mine: Uint8Array): boolean {
     if (isLogTopic(topic) && !sameBytes(this.#sentPrints.get(topic) ?? mine, mine)) return false
+    // The friend reports its new batches anyway, and a frontier would fetch those that gossip is about to bring.
+    if (!this.#isLongAgo(this.#haveAt.get(topic)) && !this.#isLongAgo(this.#frontierSentAt.get(topic))) return false
     return !this.isLevel(topic) && this.#isLongAgo(this.#manyFeedsAt.get(topic))
   }
 

@@ -23,7 +23,7 @@ export interface FetchOptions {
   clock: Clock
   linkOf(peer: PeerId): Link | undefined
   isNear?: ((peer: PeerId) => boolean) | undefined
-  knownHead(topic: TopicName, feed: FeedId, seq: number): SignedHead | undefined
+  knownHead(feed: FeedId, seq: number): SignedHead | undefined
   onBatch(topic: TopicName, batch: Batch, source: PeerId, mayBegin: boolean): void
 }
 
@@ -86,7 +86,7 @@ export class Fetch {
   }
 
   #headOf({ wanted, next }: Answer, bytes: Uint8Array): SignedHead {
-    const known = this.#options.knownHead(wanted.topic, wanted.feed, next)
+    const known = this.#options.knownHead(wanted.feed, next)
     return known !== undefined && Buffer.compare(known.bytes, bytes) === 0 ? known : openHead(bytes)
   }
 

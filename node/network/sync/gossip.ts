@@ -1,21 +1,20 @@
-/** Announces heads over gossipsub. Nothing is retried, because comparing with friends finds any dropped batch. */
+/**
+ * Sends and receives batches over gossipsub, which provides the streams, the subscriptions and a mesh for each topic.
+ * Its caches of messages are bypassed, because a feed's numbers identify duplicates, and a tree must see them.
+ */
 import { createHash } from 'node:crypto'
-import {
-  type GossipSub,
-  type GossipsubMessage,
-  type SubscriptionChangeData,
-  TopicValidatorResult,
-} from '@chainsafe/libp2p-gossipsub'
+import type { GossipSub, SubscriptionChangeData } from '@chainsafe/libp2p-gossipsub'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { atEndOfTurn, stages } from '../../base/turn.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
 import { decodeAnnouncement, encodeAnnouncement } from '../../base/wire/frame.ts'
 import { openHead, type SignedHead } from '../../base/wire/head.ts'
+import { getOrAdd } from '../../base/wire/maps.ts'
 import { isOwn } from '../../base/wire/topic.ts'
 import { bodyMatches } from '../../storage/feed/chain.ts'
 import type { Host } from '../host/host.ts'
-import type { Settle } from './pending-heads.ts'
 
 /** A head that arrived unrequested. The body is included unless it is large. */
 export interface AnnouncedBatch {
@@ -30,15 +29,27 @@ export interface HeadGossipOptions {
   clock: Clock
   mesh: string
   carriersOf(topic: TopicName): readonly PeerId[]
-  onAnnounced(topic: TopicName, batch: AnnouncedBatch, source: PeerId, settle: Settle): void
+  onAnnounced(topic: TopicName, batch: AnnouncedBatch, source: PeerId): void
   onMisbehaved(peer: PeerId, reason: string): void
+}
+
+interface Message {
+  topic: string
+  data?: Uint8Array
 }
 
 /** Members that the gossipsub class has, but that its interface does not declare as of version 17.1. */
 type Internals = GossipSub & {
-  topics: Map<string, Set<string>>
-  reportMessageValidationResult(msgId: string, source: string, result: TopicValidatorResult): void
+  topics: Map<string, Set<PeerId>>
+  mesh: Map<string, Set<PeerId>>
+  sendRpc(peer: PeerId, rpc: { subscriptions: never[]; messages: Message[] }): boolean
+  handleReceivedMessage(from: { toString(): string }, message: Message): Promise<void>
 }
+
+/** Keeps an RPC far below `limits.gossipRpcBytesMax`. */
+const messagesPerRpc = 200
+const nobody: ReadonlySet<PeerId> = new Set()
+const noData = new Uint8Array(0)
 
 export class HeadGossip {
   readonly #options: HeadGossipOptions
@@ -50,23 +61,29 @@ export class HeadGossip {
   /** When a peer last subscribed to or unsubscribed from each gossip topic, oldest first. */
   readonly #topicChangedAt = new Map<string, number>()
   readonly #undo: (() => void)[]
+  #unsent = new Map<PeerId, Message[]>()
 
   constructor(options: HeadGossipOptions) {
     this.#options = options
     const { host, clock } = options
     const pubsub = host.libp2p.services.pubsub as Internals
     this.#pubsub = pubsub
-    const onMessage = (event: CustomEvent<GossipsubMessage>) => this.#onMessage(event.detail)
+    pubsub.handleReceivedMessage = async (from, message) => {
+      try {
+        this.#onMessage(from.toString() as PeerId, message)
+      } catch (error) {
+        // The library would hide the error.
+        clock.tasks.report('read gossip', error)
+      }
+    }
     const onChange = () => {
       this.#changedAt = clock.now()
     }
-    pubsub.addEventListener('gossipsub:message', onMessage)
     const onSubscriptions = (event: CustomEvent<SubscriptionChangeData>) => {
       for (const { topic } of event.detail.subscriptions) this.#noteChange(topic)
     }
     pubsub.addEventListener('subscription-change', onSubscriptions)
     this.#undo = [
-      () => pubsub.removeEventListener('gossipsub:message', onMessage),
       () => pubsub.removeEventListener('subscription-change', onSubscriptions),
       host.onConnect(onChange),
       host.onDisconnect(onChange),
@@ -94,15 +111,36 @@ export class HeadGossip {
     this.#options.host.gossipTopics.add(this.#nameOf(topic))
   }
 
-  publish(topic: TopicName, head: SignedHead, body?: Uint8Array): void {
-    const name = this.#nameOf(topic)
-    // Return early, because the library does expensive work even for a topic without subscribers.
-    if (!this.#pubsub.topics.get(name)?.size) return
+  subscribersOf(topic: TopicName): ReadonlySet<PeerId> {
+    return this.#pubsub.topics.get(this.#nameOf(topic)) ?? nobody
+  }
+
+  /** Returns the few subscribers that gossipsub has chosen for the topic's mesh. */
+  meshOf(topic: TopicName): ReadonlySet<PeerId> {
+    return this.#pubsub.mesh.get(this.#nameOf(topic)) ?? nobody
+  }
+
+  /** Sends a head, and its body if that is small. One RPC carries all that this turn has for a peer. */
+  send(peers: Iterable<PeerId>, head: SignedHead, body: Uint8Array | undefined): void {
     const isSmall = body !== undefined && body.length <= limits.inlineBodyBytesMax
-    const data = encodeAnnouncement({ head: head.bytes, body: isSmall ? body : undefined })
-    this.#pubsub.publish(name, data).catch(() => {
-      // The buffer is full or the host is stopping. Friends find the batch at the next comparison.
-    })
+    let message: Message | undefined
+    for (const peer of peers) {
+      message ??= {
+        topic: this.#nameOf(head.fields.topic),
+        data: encodeAnnouncement({ head: head.bytes, body: isSmall ? body : undefined }),
+      }
+      if (this.#unsent.size === 0) atEndOfTurn(this.#options.clock, stages.link, () => this.#flush())
+      getOrAdd(this.#unsent, peer, () => []).push(message)
+    }
+  }
+
+  /** An RPC is dropped if its stream is closed or full. The friend then learns of the batch from a `have`. */
+  #flush(): void {
+    const unsent = this.#unsent
+    this.#unsent = new Map()
+    for (const [peer, messages] of unsent)
+      while (messages.length > 0)
+        this.#pubsub.sendRpc(peer, { subscriptions: [], messages: messages.splice(0, messagesPerRpc) })
   }
 
   /**
@@ -110,7 +148,7 @@ export class HeadGossip {
    * or if peers or subscriptions have just changed.
    */
   connectedCarriers(topic: TopicName): PeerId[] | undefined {
-    const subscribers = this.#pubsub.topics.get(this.#nameOf(topic)) as ReadonlySet<PeerId> | undefined
+    const subscribers = this.#pubsub.topics.get(this.#nameOf(topic))
     if (subscribers === undefined || this.isChanging(topic)) return undefined
     return this.#options.carriersOf(topic).every((peer) => subscribers.has(peer)) ? [...subscribers] : undefined
   }
@@ -134,23 +172,15 @@ export class HeadGossip {
 
   close(): void {
     for (const undo of this.#undo) undo()
+    this.#topicsByName.clear()
   }
 
-  #onMessage({ msg, msgId, propagationSource }: GossipsubMessage): void {
-    const source = propagationSource.toString() as PeerId
-    const settle = (result: TopicValidatorResult) => this.#pubsub.reportMessageValidationResult(msgId, source, result)
-    const topic = this.#topicsByName.get(msg.topic)
-    if (topic === undefined) {
-      settle(TopicValidatorResult.Ignore)
-      return
-    }
-    const batch = openAnnouncement(msg.data)
-    if (typeof batch === 'string') {
-      settle(TopicValidatorResult.Reject)
-      this.#options.onMisbehaved(source, batch)
-      return
-    }
-    this.#options.onAnnounced(topic, batch, source, settle)
+  #onMessage(source: PeerId, { topic: name, data = noData }: Message): void {
+    const topic = this.#topicsByName.get(name)
+    if (topic === undefined) return
+    const batch = openAnnouncement(data)
+    if (typeof batch === 'string') this.#options.onMisbehaved(source, batch)
+    else this.#options.onAnnounced(topic, batch, source)
   }
 
   /** A gossipsub topic is named by a hash of the founding secret and the topic's name. */

@@ -4,9 +4,9 @@
 
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
-import type { PeerId, TopicName } from '../../base/types.ts'
+import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import { WireError } from '../../base/wire/error.ts'
-import { decodeFrame, encodePiece, type Frame, type FrontierEntry } from '../../base/wire/frame.ts'
+import { decodeFrame, encodePiece, type Frame, type FrontierEntry, type HaveEntry } from '../../base/wire/frame.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
 import type { Host } from '../host/host.ts'
@@ -23,6 +23,10 @@ export interface Friend {
   readonly comparison: Comparison
   readonly confirmations: AuthorConfirmations
   readonly sendWindow: SendWindow
+  /** True for the feeds that the friend has grafted, and false for the feeds that it has pruned. */
+  readonly grafts: Map<FeedId, boolean>
+  /** The friend's latest report of each feed whose batches we still expect from another friend. */
+  readonly awaited: Map<FeedId, HaveEntry>
   /** The total bytes received from the friend, over all protocols, when `sending` was last called. */
   received: number
 }
@@ -115,6 +119,8 @@ export class LinkedFriends {
       comparison,
       confirmations,
       sendWindow: new SendWindow(),
+      grafts: new Map(),
+      awaited: new Map(),
       received: host.receivedFrom(link.peer),
     })
     comparison.ask(holdings.topics())

@@ -1,22 +1,31 @@
-/** Holds gossiped heads until their batches are stored. A peer forwards a head only once it can serve the batch. */
-import { TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
+/**
+ * Holds gossiped heads until their batches are stored. A peer forwards a head only once it can serve the batch. A body
+ * that has overtaken an earlier batch waits here too, so that it need not cross the network again.
+ */
 import type { Clock } from '../../base/ports.ts'
-import type { FeedId, TopicName } from '../../base/types.ts'
-import type { SignedHead } from '../../base/wire/head.ts'
+import type { FeedId, PeerId } from '../../base/types.ts'
+import type { Batch, SignedHead } from '../../base/wire/head.ts'
 
-/** Reports a validation result to gossipsub. `Accept` makes gossipsub forward the message. */
-export type Settle = (result: TopicValidatorResult) => void
-
-interface PendingHead {
-  head: SignedHead
-  since: number
-  settle: Settle
+export interface PendingHead {
+  readonly head: SignedHead
+  readonly body: Uint8Array | undefined
+  readonly source: PeerId
+  /** The friends that get the head unless they have pruned its feed. */
+  readonly reach: 'mesh' | 'all'
 }
+
+interface Held extends PendingHead {
+  readonly since: number
+  /** Whether the body waits for an earlier batch. */
+  isEarly: boolean
+}
+
+const none: readonly PendingHead[] = []
 
 export class PendingHeads {
   readonly #clock: Clock
-  /** The pending heads, keyed by topic and feed, oldest first. */
-  readonly #byFeed = new Map<string, PendingHead[]>()
+  /** The pending heads of each feed, by number. */
+  readonly #byFeed = new Map<FeedId, Map<number, Held>>()
   #count = 0
 
   constructor(clock: Clock) {
@@ -27,46 +36,48 @@ export class PendingHeads {
     return this.#count
   }
 
-  find(topic: TopicName, feed: FeedId, seq: number): SignedHead | undefined {
-    return this.#byFeed.get(`${topic}/${feed}`)?.find(({ head }) => head.fields.seq === seq)?.head
+  find(feed: FeedId, seq: number): PendingHead | undefined {
+    return this.#byFeed.get(feed)?.get(seq)
   }
 
-  add(head: SignedHead, settle: Settle): void {
-    const key = `${head.fields.topic}/${head.feed}`
-    const pending = { head, since: this.#clock.now(), settle }
-    const others = this.#byFeed.get(key)
-    if (others === undefined) this.#byFeed.set(key, [pending])
-    else others.push(pending)
-    this.#count++
+  add(pending: PendingHead, isEarly: boolean): void {
+    const { feed, fields } = pending.head
+    const held = this.#byFeed.get(feed) ?? new Map<number, Held>()
+    this.#byFeed.set(feed, held)
+    if (!held.has(fields.seq)) this.#count++
+    held.set(fields.seq, { ...pending, since: this.#clock.now(), isEarly })
   }
 
-  onStored(topic: TopicName, feed: FeedId, last: number): void {
-    if (this.#count === 0) return
-    const key = `${topic}/${feed}`
-    const pending = this.#byFeed.get(key)
-    if (pending !== undefined)
-      this.#settle(key, pending, TopicValidatorResult.Accept, ({ head }) => head.fields.seq <= last)
+  isEarly(feed: FeedId, seq: number): boolean {
+    return this.#byFeed.get(feed)?.get(seq)?.isEarly === true
+  }
+
+  /** Returns a waiting body only once. If storing it fails, the batch is fetched. */
+  takeEarly(feed: FeedId, seq: number): { source: PeerId; batch: Batch } | undefined {
+    const held = this.#byFeed.get(feed)?.get(seq)
+    if (held?.isEarly !== true || held.body === undefined) return undefined
+    held.isEarly = false
+    return { source: held.source, batch: { head: held.head, body: held.body } }
+  }
+
+  /** Removes and returns the feed's heads up to batch `last`, in order. */
+  takeUpTo(feed: FeedId, last: number): readonly PendingHead[] {
+    if (!this.#byFeed.has(feed)) return none
+    const taken = this.#take(feed, ({ head }) => head.fields.seq <= last)
+    return taken.sort((a, b) => a.head.fields.seq - b.head.fields.seq)
   }
 
   expire(ms: number): void {
     const oldest = this.#clock.now() - ms
-    for (const [key, pending] of this.#byFeed)
-      this.#settle(key, pending, TopicValidatorResult.Ignore, ({ since }) => since <= oldest)
+    for (const feed of this.#byFeed.keys()) this.#take(feed, ({ since }) => since <= oldest)
   }
 
-  #settle(
-    key: string,
-    pending: PendingHead[],
-    result: TopicValidatorResult,
-    isSettled: (pending: PendingHead) => boolean,
-  ): void {
-    const rest = pending.filter((each) => {
-      if (!isSettled(each)) return true
-      each.settle(result)
-      return false
-    })
-    this.#count -= pending.length - rest.length
-    if (rest.length === 0) this.#byFeed.delete(key)
-    else this.#byFeed.set(key, rest)
+  #take(feed: FeedId, isTaken: (held: Held) => boolean): Held[] {
+    const held = this.#byFeed.get(feed) as Map<number, Held>
+    const taken = [...held.values()].filter(isTaken)
+    for (const { head } of taken) held.delete(head.fields.seq)
+    this.#count -= taken.length
+    if (held.size === 0) this.#byFeed.delete(feed)
+    return taken
   }
 }

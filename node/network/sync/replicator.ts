@@ -3,9 +3,9 @@
 import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Tracer } from '../../base/ports.ts'
-import type { FeedId, PeerId, TopicName, Way } from '../../base/types.ts'
+import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
 import type { FrameOf, FrontierEntry } from '../../base/wire/frame.ts'
-import type { Batch, SignedHead } from '../../base/wire/head.ts'
+import type { Batch } from '../../base/wire/head.ts'
 import type { ForkProof } from '../../storage/feed/chain.ts'
 import { SteadyClock } from '../../storage/feed/steady.ts'
 import type { TopicLog } from '../../storage/store/topic-log.ts'
@@ -73,11 +73,11 @@ export class Replicator {
       clock: new SteadyClock(clock),
       linkOf,
       isNear: options.isNear,
-      knownHead: (topic, feed, seq) => pendingHeads.find(topic, feed, seq),
+      knownHead: (feed, seq) => pendingHeads.find(feed, seq)?.head,
       onBatch: (topic, batch, source, mayBegin) => {
         const log = holdings.get(topic)?.log
         const { feed, fields } = batch.head
-        const way = pendingHeads.find(topic, feed, fields.seq) === undefined ? 'repaired' : 'fetched'
+        const way = pendingHeads.find(feed, fields.seq) === undefined ? 'repaired' : 'fetched'
         options.tracer?.received?.(batch.head, source)
         if (log !== undefined) this.#ingest.offer(log, { batch, source, mayBegin, isPatient: false, way })
       },
@@ -119,15 +119,25 @@ export class Replicator {
     return !this.fetch.scheduler.expects(topic) && this.#ingest.targets(topic).size === 0
   }
 
-  onHead(peer: PeerId, head: SignedHead): void {
-    this.#offer(peer, head.fields.topic, { feed: head.feed, base: 1, last: head.fields.seq })
+  /** Fetches the feed up to batch `last`, apart from the newest batches whose bodies have come by gossip. */
+  onOffer(peer: PeerId, topic: TopicName, feed: FeedId, last: number): void {
+    this.#offer(peer, topic, { feed, base: 1, last: this.#lastLacking(feed, last) })
   }
 
-  onBatch(peer: PeerId, batch: Batch, isPatient: boolean, way: Way): void {
-    const held = this.#options.holdings.get(batch.head.fields.topic)
+  #lastLacking(feed: FeedId, last: number): number {
+    let seq = last
+    while (this.#options.pendingHeads.isEarly(feed, seq)) seq--
+    return seq
+  }
+
+  onBatch(peer: PeerId, batch: Batch, isPatient: boolean): void {
+    const way = peer === batch.head.author ? 'pushed' : 'forwarded'
+    const { feed, fields } = batch.head
+    const held = this.#options.holdings.get(fields.topic)
     if (held?.mode !== 'carry') return
     // On a slow disk, unrequested batches must not fill the memory. Drop the body and fetch it later.
-    if (this.#ingest.waitingBytes > limits.unaskedBytesMax) this.onHead(peer, batch.head)
+    if (this.#ingest.waitingBytes > limits.unaskedBytesMax)
+      this.#offer(peer, fields.topic, { feed, base: 1, last: fields.seq })
     else this.#ingest.offer(held.log, { batch, source: peer, mayBegin: false, isPatient, way })
   }
 

@@ -2,8 +2,9 @@
  * The entry point of the `sync` module, which replicates batches between peers.
  *
  * The module owns the protocol `/grapevine/sync/1`, with one stream for each linked friend, and the cluster's gossipsub
- * topics. `broadcast` sends and announces new batches, `comparison` finds missing batches, `replicator` fetches and
- * stores them, and `serve` answers friends' requests. Only verified batches reach a log (G6), and every buffer that a
+ * topics. `broadcast` sends new batches, `forwarding` passes them on, `comparison` finds missing batches, `replicator`
+ * fetches and stores them, and `serve` answers friends' requests.
+ * Only verified batches reach a log (G6), and every buffer that a
  * friend can fill is bounded (G5). See docs/internals/store.md, "Replication".
  */
 
@@ -57,6 +58,7 @@ export interface SyncOptions {
   carriersOf(topic: TopicName): readonly PeerId[]
   /** Whether the peer is in this peer's zone. Such a friend is asked first for missing batches. */
   isNear?: (peer: PeerId) => boolean
+  roundTripMsTo(peer: PeerId): number | undefined
   events: SyncEvents
 }
 
@@ -75,7 +77,6 @@ export class Sync {
   readonly #holdings = new Holdings()
   readonly #waiters: ConditionWaiters
   readonly #friends: LinkedFriends
-  readonly #pendingHeads: PendingHeads
   readonly #replicator: Replicator
   readonly #broadcast: Broadcast
   readonly #timers: Timer[]
@@ -106,8 +107,8 @@ export class Sync {
       this.#replicator.repair(this.#sinceRepairMs)
       this.#sinceRepairMs = 0
     })
-    this.#pendingHeads = new PendingHeads(steady)
-    const shared = { friends: this.#friends, holdings: this.#holdings, pendingHeads: this.#pendingHeads, tracer }
+    const pendingHeads = new PendingHeads(steady)
+    const shared = { friends: this.#friends, holdings: this.#holdings, pendingHeads, tracer }
     this.#replicator = new Replicator({
       ...shared,
       ...events,
@@ -131,6 +132,7 @@ export class Sync {
       clock: steady,
       replicator: this.#replicator,
       carriersOf: options.carriersOf,
+      roundTripMsTo: options.roundTripMsTo,
       onMisbehaved,
     })
   }
@@ -153,6 +155,7 @@ export class Sync {
     this.#broadcast.gossip.unsubscribe(topic)
     this.#holdings.release(topic)
     this.#replicator.release(topic, feeds)
+    this.#broadcast.forwarding.forget(feeds)
     for (const { comparison, sendWindow } of this.#friends.all()) {
       comparison.forget(topic)
       sendWindow.forget(feeds)
@@ -285,6 +288,7 @@ export class Sync {
   #onClose(peer: PeerId): void {
     this.lostLinks++
     this.#replicator.onLost(peer)
+    this.#broadcast.forwarding.onLost(peer)
     this.origins.onLost(peer)
     this.#waiters.check()
   }
@@ -316,6 +320,13 @@ export class Sync {
         break
       case 'pushed':
         this.#broadcast.onPushed(peer, frame)
+        break
+      case 'have':
+        this.#broadcast.forwarding.onHave(friend, frame)
+        break
+      case 'graft':
+      case 'prune':
+        this.#broadcast.forwarding.onGraft(friend, frame)
         break
       case 'stored':
         friend.sendWindow.onStored(frame.feed, frame.seq)
@@ -367,7 +378,7 @@ export class Sync {
     if (arrivals.at(-1)?.isFromLeader !== true)
       this.#friends.get(last.author)?.confirmations.confirm(last, isPatient, isBusy())
     this.#options.events.onReplicated(topic, last.author)
-    this.#pendingHeads.onStored(topic, feed, seq)
+    this.#broadcast.onStored(arrivals.at(-1) as Arrival)
     let bytes = 0
     const now = clock.now()
     for (const { batch, source, way, isFromLeader } of arrivals) {

@@ -286,7 +286,9 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
   })
   if (members.entries.removalOf(host.id) === 'done') throw removedError(options.data ?? 'memory')
   await gate?.open(host, (peer) => members.entries.removalOf(peer) !== undefined)
-  const roundTrips: RoundTrips = new RoundTrips(host.clock, () => friends.list())
+  const roundTrips: RoundTrips = new RoundTrips(host.clock, () =>
+    friends.ids().map((id) => ({ id, rttMs: friends.roundTripMsTo(id) })),
+  )
   const claims: Claims = await Claims.open(
     {
       me: host.id,
@@ -357,6 +359,7 @@ export async function assembleNetwork(assembly: Assembly): Promise<NetworkModule
     isBusy,
     carriersOf: (topic) => presence.carriersOf(topic),
     isNear: (peer) => options.zone !== undefined && presence.card(peer)?.zone === options.zone,
+    roundTripMsTo: (peer) => friends.roundTripMsTo(peer),
     events: syncEventsOf(assembly),
   })
   onClose(() => sync.close())

@@ -55,6 +55,12 @@ const golden: [frame: Frame, hex: string][] = [
   [{ type: 'fork', topic, a: bytes(1, 2), b: bytes(3) }, '5a 0c 0a03612e62 12020102 1a0103'],
   [{ type: 'split', topic, a: bytes(1, 2), b: bytes(3) }, '6a 0c 0a03612e62 12020102 1a0103'],
   [{ type: 'pushed', isPatient: true, head: bytes(9, 9), body: bytes(1, 2, 3) }, '62 0b 0801 12020909 1a03010203'],
+  [
+    { type: 'have', entries: [{ topic, feed, last: 3, distanceMs: 20 }] },
+    '72 1d 0a1b 0a03612e62 1210000102030405060708090a0b0c0d0e0f 1803 2014',
+  ],
+  [{ type: 'graft', feed }, '7a 12 0a10000102030405060708090a0b0c0d0e0f'],
+  [{ type: 'prune', feed }, '8201 12 0a10000102030405060708090a0b0c0d0e0f'],
 ]
 
 for (const [frame, hex] of golden) {
@@ -90,6 +96,12 @@ test('a buckets frame is these bytes', () => {
   assert.equal(decodeFrame(encodeFrame(frame)), frame)
 })
 
+test('an unknown or absurd distance is left out', () => {
+  const haveOf = (distanceMs: number) => ({ type: 'have', entries: [{ topic, feed, last: 3, distanceMs }] })
+  for (const distanceMs of [Number.POSITIVE_INFINITY, 1e9])
+    assert.equal(decodeFrame(encodeFrame(haveOf(distanceMs))), haveOf(Number.POSITIVE_INFINITY))
+})
+
 test('an announcement is these bytes, with its body or without', () => {
   const both: [Announcement, string][] = [
     [{ head: bytes(1, 2), body: bytes(3) }, '0a020102120103'],
@@ -100,18 +112,6 @@ test('an announcement is these bytes, with its body or without', () => {
     assert.is(hexOf(encodeAnnouncement(announcement)), hex)
     assert.equal(decodeAnnouncement(bytesOf(hex, 'hex')), announcement)
   }
-})
-
-test('an announcement has one encoding', () => {
-  for (const hex of [
-    '120103 0a020102',
-    '0a020102 1800',
-    '0a020102 1802',
-    '0a020102 2001',
-    '0a820001 02',
-    '0a020102 120103 120103',
-  ])
-    throwsWire(() => decodeAnnouncement(bytesOf(hex, 'hex')), hex)
 })
 
 /** Plain objects, as the decoder makes them. */
@@ -176,6 +176,11 @@ const frames: fc.Arbitrary<Frame> = fc.oneof(
   record({ type: fc.constant('more' as const), id, budget: id }),
   record({ type: fc.constant('cancel' as const), id }),
   record({ type: fc.constantFrom('fork' as const, 'split' as const), topic: topics, a: blob(), b: blob() }),
+  record({ type: fc.constantFrom('graft' as const, 'prune' as const), feed: feeds }),
+  record({
+    type: fc.constant('have' as const),
+    entries: fc.array(record({ topic: topics, feed: feeds, last: fc.maxSafeNat(), distanceMs: fc.nat(60_000) })),
+  }),
 )
 
 test('every frame comes back as it was', () => {
@@ -263,7 +268,7 @@ test('garbage within each kind of frame is a WireError or a frame', () => {
 
 test('fields and kinds of later versions are skipped', () => {
   assert.equal(decodeFrame(bytesOf('4a 08 0807 1001 7a020102', 'hex')), { type: 'more', id: 7, budget: 1 }, 'a field')
-  assert.is(decodeFrame(bytesOf('7a 02 0801', 'hex')), undefined, 'a kind')
+  assert.is(decodeFrame(bytesOf('f201 02 0801', 'hex')), undefined, 'a kind')
 })
 
 const wrong: [what: string, hex: string][] = [

@@ -1,3 +1,4 @@
+import { multiaddr } from '@multiformats/multiaddr'
 import * as assert from 'uvu/assert'
 import { limits } from '../../../node/base/limits.ts'
 import { createHost, type Host } from '../../../node/network/host/host.ts'
@@ -36,9 +37,7 @@ async function pair(use: <T extends { stop(): unknown }>(one: T) => T): Promise<
     one.gossipTopics.add(topic)
     one.libp2p.services.pubsub.subscribe(topic)
   }
-  b.libp2p.services.pubsub.addEventListener('gossipsub:message', ({ detail }) => {
-    heard.push(Buffer.from(detail.msg.data).toString())
-  })
+  b.libp2p.services.pubsub.handleReceivedMessage = async (_from, { data }) => heard.push(Buffer.from(data).toString())
   await a.dial(b.addresses()[0] as string)
   await until(() => inside(a).topics.get(topic)?.has(b.id) && inside(b).topics.get(topic)?.has(a.id))
   return [a, b, heard]
@@ -102,17 +101,6 @@ test('a gossip stream that died before the library listened to it is opened agai
   }, 6_000)
 })
 
-test('messages that carry a sender, key, number or signature are dropped', async ({ use }) => {
-  const [a, b, heard] = await pair(use)
-  const data = Buffer.from('signed')
-  for (const extra of ['from', 'key', 'seqno', 'signature']) {
-    inside(a).sendRpc(b.id, { subscriptions: [], messages: [{ topic, data, [extra]: Buffer.from('x') }] })
-  }
-  await say(a, 'anonymous')
-  await until(() => heard.length > 0)
-  assert.equal(heard, ['anonymous'])
-})
-
 test('a gossip stream that died is opened again while the connection lives', async ({ use }) => {
   const [a, b, heard] = await pair(use)
   inside(a).streamsOutbound.get(b.id)?.rawStream.abort(new Error('a test'))
@@ -164,7 +152,6 @@ test('an idle gossipsub skips its heartbeats, and each kind of activity resumes 
   }
   const activities = {
     subscribe: [topic],
-    publish: [topic, Buffer.from('a')],
     unsubscribe: [topic],
     handleReceivedRpc: [libp2p.peerId, { subscriptions: [], messages: [] }],
     onPeerConnected: [libp2p.peerId, { status: 'closed' }],
@@ -190,22 +177,34 @@ async function headGossipPair(use) {
   await a.dial(b.addresses()[0])
   await until(() => inside(a).topics.size > 0 && inside(a).streamsOutbound.has(b.id))
   clock.stand(limits.gossipCalmMs)
-  return { a, b, sender, blamed }
+  return { a, b, sender, blamed, clock }
 }
 
 test('subscribers are found without `getSubscribers`, which is too slow for every batch', async ({ use }) => {
   const { a, b, sender } = await headGossipPair(use)
-  const [lookups, published] = ['getSubscribers', 'publish'].map((method) => spy(use, inside(a), method))
+  const lookups = spy(use, inside(a), 'getSubscribers')
   assert.equal(sender.connectedCarriers(topic), [b.id])
-  for (const name of [topic, 'without subscribers']) sender.publish(name, { bytes: Buffer.from('a') })
-  assert.equal([lookups.callCount(), published.callCount()], [0, 1])
+  assert.equal([...sender.subscribersOf(topic), ...sender.subscribersOf('without subscribers')], [b.id])
+  assert.is(lookups.callCount(), 0)
 })
 
-test('gossipsub drops a rejected message from its cache', async ({ use }) => {
-  const { b, sender, blamed } = await headGossipPair(use)
-  sender.publish(topic, { bytes: Buffer.from('not a head') })
-  await until(() => blamed.length > 0)
+test('the messages of one turn share an RPC, and gossipsub caches none of them', async ({ use }) => {
+  const { a, b, sender, blamed, clock } = await headGossipPair(use)
+  const rpcs = spy(use, inside(a), 'sendRpc')
+  for (const text of ['one', 'two', 'two']) sender.send([b.id], { bytes: Buffer.from(text), fields: { topic } })
+  clock.pass(1)
+  await until(() => blamed.length === 3)
+  assert.is(rpcs.calls.filter(({ arguments: [, rpc] }) => rpc.messages.length > 0).length, 1)
   assert.is(b.libp2p.services.pubsub.mcache.size, 0)
+})
+
+test('a peer that does not answer holds up no gossip stream to another peer', async ({ use }) => {
+  const [a, b] = [await loopbackHost(use), await loopbackHost(use)]
+  const silent = { status: 'open', direction: 'inbound', newStream: () => new Promise(() => undefined) }
+  const remoteAddr = multiaddr('/ip4/127.0.0.1/tcp/1')
+  a.libp2p.services.pubsub.onPeerConnected('silent', { ...silent, remoteAddr })
+  await a.dial(b.addresses()[0])
+  await until(() => inside(a).streamsOutbound.has(b.id))
 })
 
 test.run()
