@@ -39,13 +39,13 @@ export function peerIdOf(publicKey: Uint8Array): PeerId {
   assert.equal(publicKey.length, 32, 'an Ed25519 public key has 32 bytes')
   const name = buffer(publicKey).toString('latin1')
   const known = peers.get(name)
-  const peer = known ?? interned(peerIdFromPublicKey(publicKeyFromRaw(new Uint8Array(publicKey))).toString() as PeerId)
-  if (known !== undefined) peers.delete(name)
+  if (known !== undefined) return known
+  const peer = interned(peerIdFromPublicKey(publicKeyFromRaw(new Uint8Array(publicKey))).toString() as PeerId)
   setBounded(peers, name, peer, limits.identitiesMax)
   return peer
 }
 
-/** An LRU cache of peer ids by public key, because base58 encoding needs slow big-number division. */
+/** A cache of peer ids by public key, because base58 encoding needs slow big-number division. */
 const peers = new Map<string, PeerId>()
 
 /** Extracts the public key from a peer id. Throws `WireError` if the text is not the peer id of an Ed25519 key. */

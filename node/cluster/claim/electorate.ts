@@ -5,6 +5,7 @@
 import { hash } from 'node:crypto'
 import { limits } from '../../base/limits.ts'
 import type { PeerId } from '../../base/types.ts'
+import { memoized } from '../../base/wire/maps.ts'
 import type { KnownMember } from '../members/members.ts'
 import type { Council, Verdict } from './message.ts'
 
@@ -60,9 +61,11 @@ export function topRanked<T extends { peer: PeerId }>(members: readonly T[]): T[
   return rankedByHash(members).slice(0, limits.electorsMax)
 }
 
+const rankOf = memoized((peer: PeerId) => hash('sha256', `council\n${peer}`))
+
 export function rankedByHash<T extends { peer: PeerId }>(members: readonly T[]): T[] {
   return members
-    .map((member) => ({ member, rank: hash('sha256', `council\n${member.peer}`) }))
+    .map((member) => ({ member, rank: rankOf(member.peer) }))
     .sort((a, b) => (a.rank < b.rank ? -1 : 1))
     .map(({ member }) => member)
 }

@@ -6,7 +6,7 @@
 import { Serial } from '../../base/async.ts'
 import { closedError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
-import type { Clock, StateDb, Timer } from '../../base/ports.ts'
+import type { Clock, StateChange, StateDb, Timer } from '../../base/ports.ts'
 import { diskErrors } from '../../base/tasks.ts'
 import type { PeerId, TopicName } from '../../base/types.ts'
 import type { Presence } from '../../network/presence/presence.ts'
@@ -23,6 +23,8 @@ export class Holdings {
   readonly #present = new Set<PeerId>()
   /** Serialises the writes of the keys that begin with `gonePrefix`. */
   readonly #notes = new Serial()
+  /** The notes that share the next write, because the cards of a large mesh arrive by the hundred. */
+  readonly #unnoted: StateChange[] = []
   readonly #offPresence: () => void
   #saveTimer: Timer | undefined
 
@@ -71,7 +73,9 @@ export class Holdings {
 
   #note(peer: PeerId, isGone: boolean): void {
     const key = `${gonePrefix}${peer}`
-    const write = () => (isGone ? this.#state.put(key, new Uint8Array(0)) : this.#state.del(key))
+    const count = this.#unnoted.push(isGone ? { type: 'put', key, value: new Uint8Array(0) } : { type: 'del', key })
+    if (count > 1) return
+    const write = () => this.#state.batch(this.#unnoted.splice(0))
     this.#clock.tasks.run('note an absence', this.#notes.run(write), diskErrors)
   }
 

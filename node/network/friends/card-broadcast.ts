@@ -42,6 +42,7 @@ export class CardBroadcast {
   readonly #compareTimer: Timer
   #soonTimer: Timer | undefined
   #renewalTimer: Timer | undefined
+  #burstAt = Number.NEGATIVE_INFINITY
 
   constructor(options: CardBroadcastOptions) {
     this.#options = options
@@ -98,7 +99,7 @@ export class CardBroadcast {
       }
       onNew(held)
       this.#queue(peer, { holders: [link.peer], isRenewal: outcome === 'renewed' })
-      if (outcome === 'new') this.#soonTimer ??= clock.after(limits.cardSpreadMs, () => this.flush())
+      if (outcome === 'new') this.#soonTimer ??= clock.after(this.#spreadMs(), () => this.flush())
       else this.#renewalTimer ??= clock.after(limits.renewalSpreadMs, () => this.flush())
     }
     if (wanted.length > 0) link.send(encodeFriendFrame({ type: 'want', peers: wanted }))
@@ -143,6 +144,8 @@ export class CardBroadcast {
       return held === undefined ? [] : { holders, isRenewal, item: isRenewal ? renewalItemOf(held) : itemOf(held) }
     })
     this.#pending.clear()
+    if (cards.filter(({ isRenewal }) => !isRenewal).length >= limits.cardBurstMin)
+      this.#burstAt = this.#options.clock.now()
     for (const link of this.#options.links()) {
       const items = (ofRenewals: boolean) =>
         cards
@@ -156,6 +159,12 @@ export class CardBroadcast {
     this.#compareTimer.cancel()
     this.#soonTimer?.cancel()
     this.#renewalTimer?.cancel()
+  }
+
+  /** While many peers start, a longer wait saves frames, and most cards that a newer card is about to replace. */
+  #spreadMs(): number {
+    const isBurst = this.#options.clock.now() - this.#burstAt < limits.cardBurstSpreadMs
+    return isBurst ? limits.cardBurstSpreadMs : limits.cardSpreadMs
   }
 
   #queue(peer: PeerId, card: PendingCard): void {

@@ -7,17 +7,19 @@ import { yamux } from '@libp2p/yamux'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { limits } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
+import { type EventSource, skipUnheardEvents } from './events.ts'
 import { type FrameSender, joinFrames } from './frame-joining.ts'
 import { requireParts } from './library.ts'
 import { limitNegotiation, type NewStream } from './negotiation-limit.ts'
 
 type Yamux = ReturnType<typeof yamux>
 
-interface WindowedStream extends NewStream {
+interface WindowedStream extends NewStream, EventSource {
   state: number
   recvWindow: number
   recvWindowCapacity: number
   sendWindowUpdate(): void
+  handleWindowUpdate(frame: unknown): void
   /** yamux sets this field to the space that is left in the remote side's receive window. */
   maxMessageSize: number
   sendFrame(header: FrameHeader, body?: Uint8ArrayList): boolean
@@ -37,6 +39,7 @@ const partsOfStream = [
   'recvWindow',
   'recvWindowCapacity',
   'sendWindowUpdate',
+  'handleWindowUpdate',
   'maxMessageSize',
   'sendFrame',
   'onMuxerDrain',
@@ -84,6 +87,7 @@ function tuneStreams(muxer: StreamMuxer, clock: Clock | undefined): StreamMuxer 
     requireParts('@libp2p/yamux', stream, partsOfStream)
     limitNegotiation(stream)
     limitBurst(stream)
+    skipUnheardEvents(stream)
     keepSendingTurn(stream)
     stream.sendFrame = splitFrames(stream.sendFrame, (frames) => inner.send(frames))
     const update = stream.sendWindowUpdate.bind(stream)
@@ -101,14 +105,17 @@ function tuneStreams(muxer: StreamMuxer, clock: Clock | undefined): StreamMuxer 
   return muxer
 }
 
+/** An accessor would be simpler, but V8 would then keep the stream's fields in a dictionary, which is much slower. */
 function limitBurst(stream: WindowedStream): void {
-  let bytes = stream.maxMessageSize
-  Object.defineProperty(stream, 'maxMessageSize', {
-    get: () => Math.min(bytes, limits.streamBurstBytesMax),
-    set: (window: number) => {
-      bytes = window
-    },
-  })
+  const limit = () => {
+    stream.maxMessageSize = Math.min(stream.maxMessageSize, limits.streamBurstBytesMax)
+  }
+  const handle = stream.handleWindowUpdate.bind(stream)
+  stream.handleWindowUpdate = (frame) => {
+    handle(frame)
+    limit()
+  }
+  limit()
 }
 
 /**

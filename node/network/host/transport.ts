@@ -13,6 +13,7 @@ import { isSystemError } from '../../base/tasks.ts'
 import { protocolVersion, version } from '../../base/version.ts'
 import { setRecent } from '../../base/wire/maps.ts'
 import { isRelayed, withoutPeerId } from './address.ts'
+import { skipUnheardEvents } from './events.ts'
 import { onWritten } from './frame-memory.ts'
 
 export interface Traffic {
@@ -212,6 +213,7 @@ function countBytes(
   const own = { received: 0, greeting: '' }
   trafficOf.set(connection.timeline, own)
   trafficOf.set(connection.remoteAddr, own)
+  skipUnheardEvents(connection)
   const send = connection.send.bind(connection)
   connection.send = (data) => {
     total.sent += data.byteLength
