@@ -163,7 +163,8 @@ export class DiskWatcher {
   }
 
   *#framesIn(content: FileContent, start: number): Iterable<{ batch: StoredBatch; from: number; to: number }> {
-    const bytes = Buffer.from(content.slice(start).buffer)
+    const view = content.view(start)
+    const bytes = Buffer.from(view.buffer, view.byteOffset, view.length)
     const hasChecksums = !('isMemory' in (this.#disk ?? {}))
     for (let at = bytes.indexOf(frames.batchMagicBytes); at >= 0; at = bytes.indexOf(frames.batchMagicBytes, at + 1)) {
       const header = frames.readFrameHeader(bytes.subarray(at))
@@ -177,8 +178,11 @@ export class DiskWatcher {
 
   #batchOf(bytes: Buffer, headBytes: number): StoredBatch | undefined {
     const key = bytes.toString('latin1', 0, headBytes)
-    const head = this.#batches.has(key) ? undefined : frames.parseHead(bytes.subarray(0, headBytes))
-    if (head !== undefined) this.#batches.set(key, noteBatch(this.#history, { head, body: bytes.subarray(headBytes) }))
+    const known = this.#batches.get(key)
+    if (known !== undefined) return known
+    const own = Buffer.from(bytes)
+    const head = frames.parseHead(own.subarray(0, headBytes))
+    if (head !== undefined) this.#batches.set(key, noteBatch(this.#history, { head, body: own.subarray(headBytes) }))
     return this.#batches.get(key)
   }
 }

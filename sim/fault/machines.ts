@@ -54,6 +54,7 @@ export class SimulatedMachines implements Omit<SimulatedTarget, 'harm' | 'rollBa
   }
 
   slow(slowing: Slowing): End {
+    this.#world.time.onActivity()
     this.#slowings.add(slowing)
     return () => void this.#slowings.delete(slowing)
   }

@@ -18,7 +18,6 @@ export class StoryNetwork {
   constructor(machines: SimulatedMachines, recorder: Recorder | undefined) {
     this.#machines = machines
     this.#recorder = recorder
-    machines.slow((from, to) => this.#qualities.get(linkOf(from, to)))
   }
 
   get isWhole(): boolean {
@@ -49,6 +48,7 @@ export class StoryNetwork {
   link(a: string, b: string, quality: Partial<LinkQuality>): void {
     this.#qualities.set(linkOf(a, b), quality)
     this.#qualities.set(linkOf(b, a), quality)
+    this.#machines.slow(this.#qualityOf)
     this.#show(`link ${[a, b].sort()}`, [{ kind: 'delay', from: [a, b], to: [a, b], quality }])
   }
 
@@ -59,6 +59,8 @@ export class StoryNetwork {
     this.#recut()
     for (const subject of this.#bars.keys()) this.#show(subject, [])
   }
+
+  readonly #qualityOf = (from: string, to: string) => this.#qualities.get(linkOf(from, to))
 
   readonly #isCut: Cut = (from, to) => this.#sides.get(from) !== this.#sides.get(to) || this.#cuts.has(linkOf(from, to))
 

@@ -30,6 +30,8 @@ interface Parts {
 
 const friendsWanted = 3
 const usualWaitMs = 60_000
+/** Only during a wait of this length do idle peers poll less often. */
+const longWaitMs = 600_000
 
 /** The peers, the network and the virtual time of a simulation. */
 export class SimulatedWorld<N extends number = number> {
@@ -96,7 +98,11 @@ export class SimulatedWorld<N extends number = number> {
 
   sleep(ms: number): Promise<void> {
     this.#parts.limit.allow(ms)
-    return this.#world.sleep(ms)
+    return this.#hurried(this.#world.sleep(ms), ms)
+  }
+
+  #hurried<T>(wait: Promise<T>, ms: number): Promise<T> {
+    return ms >= longWaitMs ? this.#world.hurry(wait) : wait
   }
 
   /**
@@ -111,7 +117,8 @@ export class SimulatedWorld<N extends number = number> {
     if (withinMs > usualWaitMs) this.#parts.limit.allow(withinMs)
     const isTrue = async () => Boolean(await condition())
     if (await this.#world.until(isTrue, Math.min(withinMs, usualWaitMs))) return
-    if (withinMs > usualWaitMs && (await this.#world.until(isTrue, withinMs - usualWaitMs, 1_000))) return
+    const restMs = withinMs - usualWaitMs
+    if (restMs > 0 && (await this.#hurried(this.#world.until(isTrue, restMs, 1_000), restMs))) return
     throw new Error(`not so after ${withinMs} virtual ms: ${what}`)
   }
 

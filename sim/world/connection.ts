@@ -53,7 +53,7 @@ export class ConnectionEnd extends AbstractMultiaddrConnection {
   sendData(data: Uint8ArrayList): { sentBytes: number; canSendMore: boolean } {
     // A crash stops the timers of a process, but not the promises that it awaits.
     if (this.#here.dead) return { sentBytes: data.length, canSendMore: false }
-    const bytes = data.slice()
+    const bytes = Buffer.concat([...data], data.length)
     this.#network.onSend?.(this.from, this.to, bytes)
     const { bytesPerSecond } = this.#network.qualityOf(this.from, this.to)
     this.#network.bytes += bytes.length

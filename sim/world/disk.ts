@@ -189,6 +189,7 @@ export class SimDisk implements Disk {
     /** The end of the written data. In a growing file, preallocated zeros may follow. */
     let end = content.size
     let isBehind = false
+    const holdsRecords = /^(topics|journal)\//.test(path)
     const openedIn = this.#generation
     const takes = (what: 'operation' | 'sync') => this.#takes(what, openedIn)
     const sync = () => {
@@ -205,6 +206,7 @@ export class SimDisk implements Disk {
         // The caller may reuse its buffers, so copy them now.
         const bytes = Buffer.concat(pieces)
         if (bytes.length > 0) this.writes++
+        if (holdsRecords) this.#time.onActivity()
         await takes('operation')
         // On a full disk, appending fails even within the preallocated zeros.
         const grown = Math.max(0, position + bytes.length - (grows ? end : content.size))

@@ -40,6 +40,15 @@ export class FileContent {
     return copy
   }
 
+  /** Like `slice`, but may return the file's own memory, which the next write changes. */
+  view(from: number): Uint8Array {
+    const page = this.#pages[Math.floor(from / pageBytes)]
+    const [start, length] = [from % pageBytes, this.#size - from]
+    return page !== undefined && length > 0 && start + length <= pageBytes
+      ? page.subarray(start, start + length)
+      : this.slice(from)
+  }
+
   /** The end of the written data, excluding the preallocated zeros. */
   get end(): number {
     const from = Math.max(0, this.#size - aheadMax)
@@ -65,7 +74,9 @@ export class FileContent {
 
   /** Writes to the cache. `at` is the current time, from which `writeBack` determines the age of the write. */
   write(position: number, bytes: Uint8Array, at = 0): void {
-    const before = this.slice(position, position + bytes.length)
+    // Small buffers come from Node's pool, which is several times faster than memory of their own.
+    const before = Buffer.allocUnsafe(Math.max(0, Math.min(bytes.length, this.#size - position)))
+    this.read(before, position)
     this.#unsynced.push({ at, position, bytes, before, sizeBefore: this.#size })
     this.#put(position, bytes)
   }

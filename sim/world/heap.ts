@@ -15,6 +15,10 @@ export class TimerHeap<T> {
     return this.#items
   }
 
+  takeAll(): T[] {
+    return this.#items.splice(0)
+  }
+
   push(item: T): void {
     const items = this.#items
     let at = items.push(item) - 1

@@ -16,6 +16,8 @@ import type { Actor, VirtualTime, VirtualTimer } from './time.ts'
 
 /** TCP's initial timeout before it retries a connection attempt, as on Linux. The timeout doubles with each retry. */
 const firstCallMs = 1_000
+/** With more jitter, the rarer heartbeats of an idle world would count as silence. */
+const soundJitterMs = 400
 
 /** One direction of a simulated link. */
 export interface LinkQuality {
@@ -73,6 +75,7 @@ export class SimNetwork {
 
   /** Replaces the set of cut links. Links that are no longer cut deliver the data that they held back. */
   setCut(cut: (from: string, to: string) => boolean): void {
+    this.time.onActivity()
     this.#cut = cut
     for (const end of [...this.#ends]) end.onLinkChange()
   }
@@ -85,17 +88,25 @@ export class SimNetwork {
     return this.#cut(from, to)
   }
 
+  /** Whether the link delivers all data, and at a nearly constant delay. */
+  isSound(from: string, to: string): boolean {
+    const { loss = 0, jitterMs } = this.qualityOf(from, to)
+    return !this.isCut(from, to) && loss === 0 && jitterMs <= soundJitterMs
+  }
+
   qualityOf(from: string, to: string): LinkQuality {
     return { ...this.quality, ...this.#qualityOf(from, to) }
   }
 
   /** Closes all connections between two hosts with an error, as a router with a full table does. */
   reset(a: string, b: string): void {
+    this.time.onActivity()
     for (const end of [...this.#ends]) if (end.from === a && end.to === b) end.breakNow()
   }
 
   /** Silently drops all further data on the connections between two hosts, as if a router had forgotten them. */
   silence(a: string, b: string): void {
+    this.time.onActivity()
     for (const end of [...this.#ends]) {
       if (end.from !== a || end.to !== b) continue
       end.goSilent()

@@ -182,14 +182,14 @@ export class SimPeer {
     )
     if (run.dead) return peer
     this.#peer = peer
-    this.world.onLife?.(this, 'started')
+    this.#onLife('started')
     this.world.time.as(run, () => background(this.#record(peer)))
     return peer
   }
 
   crash(how: CrashKind, what: Life = how): void {
     if (this.#run === undefined) return
-    this.world.onLife?.(this, what)
+    this.#onLife(what)
     this.world.network.crash(this.#run, how)
     this.disk.crash(how)
     this.#lock?.release()
@@ -210,12 +210,12 @@ export class SimPeer {
   pause(): void {
     if (this.#run === undefined) return
     this.#run.paused = true
-    this.world.onLife?.(this, 'paused')
+    this.#onLife('paused')
   }
 
   resume(): void {
     if (!this.#run?.paused) return
-    this.world.onLife?.(this, 'resumed')
+    this.#onLife('resumed')
     this.world.time.resume(this.#run)
   }
 
@@ -254,6 +254,11 @@ export class SimPeer {
   async restore({ files, state }: DiskCopy): Promise<void> {
     this.disk.restore(files)
     this.#setRows(state)
+  }
+
+  #onLife(what: Life): void {
+    this.world.time.onActivity()
+    this.world.onLife?.(this, what)
   }
 
   #setRows(rows: readonly StateRow[]): void {
@@ -344,7 +349,7 @@ export class SimPeer {
         return { cancel: () => time.clear(timer) }
       },
       every: (ms, act) => {
-        const timer = time.set(act, ms / rate, ms / rate, run)
+        const timer = time.poll(act, ms / rate, run)
         return { cancel: () => time.clear(timer) }
       },
       breathe: () => this.#breathe(run),
@@ -419,15 +424,21 @@ export class SimPeer {
   /** Returns the entry if it is new. A peer writes each row again when it syncs. */
   #know(key: string, value: Uint8Array): Entry | undefined {
     const bytes = this.options.ephemeral ? value : unsealed(key, value)
-    const known = this.registry.get(key.slice(registryPrefix.length))
-    if (bytes === undefined || (known !== undefined && Buffer.compare(known.bytes, bytes) === 0)) return undefined
-    const entry = openEntry(bytes)
+    if (bytes === undefined) return undefined
+    const name = key.slice(registryPrefix.length)
+    const isSame = (known: Entry | undefined): known is Entry =>
+      known !== undefined && Buffer.compare(known.bytes, bytes) === 0
+    if (isSame(this.registry.get(name))) return undefined
+    const shared = this.world.entries.get(name)
+    const entry = isSame(shared) ? shared : openEntry(bytes)
+    this.world.entries.set(name, entry)
     this.registry.set(entry.name, entry)
     return entry
   }
 
   async #record(peer: Peer): Promise<void> {
     for await (const event of peer.events()) {
+      this.world.time.onActivity()
       this.events.push(event)
       this.onEvent?.(event)
       this.world.trace.text(`${this.name} ${event.type}`)

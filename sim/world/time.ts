@@ -4,6 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { TimerHeap } from './heap.ts'
+import { Idleness } from './idle.ts'
 
 export interface Actor {
   readonly name: string
@@ -18,6 +19,8 @@ export interface VirtualTimer {
   actor: Actor | undefined
   act: (() => void) | undefined
   everyMs: number | undefined
+  /** Whether the timer is a peer's own polling, which an idle world may slow down. */
+  isPoll: boolean
 }
 
 const real = {
@@ -49,6 +52,7 @@ export class VirtualTime {
   #now: number
   #order = 0
   #installed = false
+  #idleness: Idleness | undefined
 
   constructor(startMs = epoch) {
     this.#startMs = startMs
@@ -82,9 +86,39 @@ export class VirtualTime {
 
   set(act: () => void, ms: number, everyMs?: number, actor = this.current()): VirtualTimer {
     const delay = Number.isFinite(ms) && ms > 0 ? ms : 0
-    const timer: VirtualTimer = { at: this.#now + delay, order: this.#order++, actor, act, everyMs }
+    const timer: VirtualTimer = { at: this.#now + delay, order: this.#order++, actor, act, everyMs, isPoll: false }
     this.#heap.push(timer)
     return timer
+  }
+
+  poll(act: () => void, everyMs: number, actor: Actor): VirtualTimer {
+    const timer = this.set(act, everyMs, everyMs, actor)
+    timer.isPoll = true
+    return timer
+  }
+
+  /** Until `wait` ends, slows polling while there is neither activity nor a fault. */
+  async hurry<T>(wait: Promise<T>, hasFault: () => boolean): Promise<T> {
+    const idleness = new Idleness({ now: () => this.#now, hasFault, onWake: () => this.#resumePolling() })
+    this.#idleness ??= idleness
+    try {
+      return await wait
+    } finally {
+      this.onActivity()
+      if (this.#idleness === idleness) this.#idleness = undefined
+    }
+  }
+
+  /** Call this when records are written, a peer reports an event, or a fault begins. */
+  onActivity(): void {
+    this.#idleness?.onActivity()
+  }
+
+  #resumePolling(): void {
+    for (const timer of this.#heap.takeAll()) {
+      if (timer.isPoll && timer.everyMs !== undefined) timer.at = this.#now + ((timer.at - this.#now) % timer.everyMs)
+      this.#heap.push(timer)
+    }
   }
 
   clear(timer: VirtualTimer | undefined): void {
@@ -125,7 +159,8 @@ export class VirtualTime {
     }
     if (timer.everyMs === undefined) timer.act = undefined
     else {
-      timer.at = this.#now + timer.everyMs
+      const pauseMs = timer.isPoll ? this.#idleness?.pauseMsOf(timer.everyMs) : undefined
+      timer.at = this.#now + (pauseMs ?? timer.everyMs)
       timer.order = this.#order++
       this.#heap.push(timer)
     }

@@ -4,6 +4,7 @@
  */
 
 import type { Tracer } from '../../node/base/ports.ts'
+import type { Entry } from '../../node/cluster/registry/entry.ts'
 import { limits } from '../../node/index.ts'
 import { catchBackground } from '../background.ts'
 import type { Strain } from '../plan.ts'
@@ -32,6 +33,9 @@ export interface WorldOptions {
  */
 const turnsInRound = 256
 
+/** Simulated disks keep small buffers for long, and each keeps the whole pool alive that it was cut from. */
+const poolBytes = 8 * 1024
+
 const usualQuality: LinkQuality = { delayMs: 5, jitterMs: 20, bytesPerSecond: 10e6 }
 
 export class World {
@@ -41,6 +45,8 @@ export class World {
   readonly network: SimNetwork
   readonly peers: SimPeer[] = []
   readonly trace = new Trace()
+  /** The registry entry of each name that a peer has saved last. The peers share it, which saves memory. */
+  readonly entries = new Map<string, Entry>()
   readonly seed: number | string
   readonly strain: Strain
   readonly endpoints: Endpoints
@@ -72,6 +78,12 @@ export class World {
     const peer = new SimPeer(this, options.name ?? `p${this.peers.length}`, options)
     this.peers.push(peer)
     return peer
+  }
+
+  /** Lets idle time pass quickly until `wait` ends. See `idle.ts`. */
+  hurry<T>(wait: Promise<T>): Promise<T> {
+    const isDisturbed = ({ name: from }: SimPeer) => this.peers.some(({ name: to }) => !this.network.isSound(from, to))
+    return this.time.hurry(wait, () => this.peers.some((peer) => !peer.running || peer.paused || isDisturbed(peer)))
   }
 
   /** Reports an error that no caller receives. */
@@ -161,6 +173,8 @@ export class World {
   /** Replaces the globals. Returns a function that restores them. */
   #enter(): () => void {
     const realRandom = Math.random
+    const { poolSize } = Buffer
+    Buffer.poolSize = poolBytes
     const realFill = globalThis.crypto.getRandomValues
     const current = () => (this.time.current() as { random?: Rng } | undefined)?.random ?? this.random
     this.time.install(() => current().float())
@@ -180,6 +194,7 @@ export class World {
       releaseBackground()
       Object.assign(limits, usual)
       Math.random = realRandom
+      Buffer.poolSize = poolSize
       globalThis.crypto.getRandomValues = realFill
     }
   }
