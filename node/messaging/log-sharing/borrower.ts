@@ -47,7 +47,7 @@ export interface LoanSink {
   /** The current limits, which replace those of the consumer's terms. */
   pace?(): Pace | undefined
   /** Also called without loans, at least every quarter of the lease. */
-  onLent(loans: readonly Loan[], news: Pick<Lent, 'token' | 'next'> & { isActive: boolean }): void
+  onLent(loans: readonly Loan[], news: Pick<Lent, 'token' | 'next' | 'isResumed'> & { isActive: boolean }): void
   /** Called if the consumer cannot continue, for example with `SharingRefused` after a seek. */
   onEnded(error: unknown): void
 }

@@ -121,6 +121,8 @@ export interface Lent {
   readonly token: number
   /** The group's first unacknowledged offset. */
   readonly next: number
+  /** Set in the first response to a polling consumer after its pause. */
+  readonly isResumed?: true
 }
 
 export interface Return {

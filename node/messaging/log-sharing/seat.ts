@@ -92,8 +92,9 @@ export class Seat {
     this.#dueAt ??= now
     if (this.pace.isPolling && isReading && this.hasRoom && now - this.#dueAt < limits.logFillMs) return false
     this.#dueAt = undefined
+    const resumed = this.#hasResumed && { isResumed: true as const }
     this.#hasResumed = false
-    this.#response = { ...news, loans: this.#loans, data: blocksOfUnits(this.#units) }
+    this.#response = { ...news, ...resumed, loans: this.#loans, data: blocksOfUnits(this.#units) }
     this.#wasActive = news.isActive
     this.#turn++
     this.#request = undefined

@@ -41,6 +41,14 @@ test(
         await world.sleep(1_000)
         assert.is(await fetch(epoch), 3)
       }
+      // A leader ends an idle request after 2.5 s. That empty response can cross the member's next fetch.
+      for (let [epoch, idleMs] = [5, 2_400]; idleMs <= 2_700; epoch++, idleMs += 10) {
+        const idle = world.sleep(idleMs)
+        await world.sleep(1_000)
+        for (const partition of [0, 1, 2]) await log((jobs) => jobs.append('job', { partition }))
+        await idle
+        assert.is(await fetch(epoch), 3, `after ${idleMs} ms`)
+      }
     }),
   { deadlineMs: 240_000 },
 )

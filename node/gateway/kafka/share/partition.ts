@@ -61,7 +61,7 @@ export class SharePartition {
           mayOvertake: true,
           isPolling: true,
         }),
-        onLent: (loans) => this.#onLent(loans),
+        onLent: (loans, { isResumed }) => this.#onLent(loans, isResumed === true),
         onEnded: (error) => this.#end(error),
       },
     )
@@ -149,8 +149,9 @@ export class SharePartition {
     this.#member.session.scope.clock.tasks.run("release a share group's records", settling, settleErrors)
   }
 
-  #onLent(loans: readonly Loan[]): void {
-    if (this.ended !== undefined) return
+  #onLent(loans: readonly Loan[], isResumed: boolean): void {
+    // An empty response can be older than the end of the pause.
+    if (this.ended !== undefined || (this.isResuming && !isResumed && loans.length === 0)) return
     this.#changing(() => this.#inbox.add(loans))
     const wasResuming = this.isResuming
     this.isResuming = false
