@@ -1,7 +1,9 @@
 /**
- * Counts the work for one delivery of a topic in a large mesh, and measures its latency, also after a fifth of the peers
- * have died at once. `node sim/gossip-cost.ts [PEERS] [killed|power]` prints the figures, which no machine changes.
+ * Counts the work for one delivery of a topic in a large mesh, and measures its latency, also after a fifth of the
+ * peers have died at once. `node sim/gossip-cost.ts [PEERS] [killed|power]` prints the figures, which are the same
+ * on every machine.
  */
+import { awaitedElsewhere } from '../node/base/tasks.ts'
 import { background } from './background.ts'
 import { Copies } from './copies.ts'
 import { type Costs, counted } from './cost.ts'
@@ -90,7 +92,9 @@ class Audience {
     for (let left = count; left > 0; left--) {
       const id = this.#sent.push({ at: world.time.now(), by: host }) - 1
       const value = payloadOf(1, id, recordBytes)
-      confirmations.push(host.within(() => host.peer.topic(topic, { codec: 'bytes' }).publish(value)))
+      const confirmed = host.within(() => host.peer.topic(topic, { codec: 'bytes' }).publish(value))
+      confirmed.catch(awaitedElsewhere)
+      confirmations.push(confirmed)
       await world.sleep(everyMs)
     }
     await Promise.all(confirmations)

@@ -1,6 +1,7 @@
 /**
- * Tells friends which feeds have grown, so that they notice a broken path. One friend is told at a time, in turn, so the
- * cost depends neither on the number of friends nor on the rate of batches. See docs/internals/store.md, "Gossip".
+ * Tells friends which feeds have grown, so that they notice a broken path. One friend is told at a time, in turn, so
+ * the cost depends neither on the number of friends nor on the rate of batches.
+ * See docs/internals/store.md, "Gossip".
  */
 import { limits } from '../../base/limits.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
