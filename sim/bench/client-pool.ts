@@ -63,6 +63,10 @@ export class ClientPool implements AsyncDisposable {
     return Promise.all(this.#clients.map((_, number) => this.ask<T>(number, askOf(number))))
   }
 
+  kill(number: number): void {
+    this.#clients[number]?.kill()
+  }
+
   /** Replaces a client with a new process. Resolves with the time that the new client took to open, in ms. */
   async replace(number: number): Promise<number> {
     await this.#clients[number]?.end()
@@ -102,10 +106,14 @@ class ClientProcess {
     throw new Error(answer.text)
   }
 
+  kill(): void {
+    this.#child.kill('SIGKILL')
+  }
+
   async end(): Promise<void> {
     if (this.#child.connected) this.#child.disconnect()
     const late = sleep(endMsMax, 'late' as const, { ref: false })
-    if ((await Promise.race([this.#ended, late])) === 'late') this.#child.kill('SIGKILL')
+    if ((await Promise.race([this.#ended, late])) === 'late') this.kill()
     await this.#ended
   }
 }

@@ -13,7 +13,7 @@ export type ClientRequest =
   | { type: 'publish'; payload: Payload; records: number; window: number }
   | { type: 'pace'; payload: number; records: number; everyMs: number }
   | { type: 'read'; records: number }
-  | { type: 'listen'; timed?: boolean }
+  | { type: 'listen'; timed?: boolean; isFromStart?: boolean }
   | { type: 'consume'; consumers: number; prefetch: number }
   | { type: 'count' }
   | { type: 'tell' }
@@ -187,13 +187,13 @@ async function answer(ask: ClientRequest): Promise<unknown> {
       return performance.now() - beganAt
     }
     case 'listen': {
-      const { timed = false } = ask
+      const { timed = false, isFromStart = false } = ask
       cpu = process.cpuUsage()
       const onTimed = (value: Uint8Array) => {
         had.delaysMs.push(sharedNow() - sentAtOf(value))
         onHeard(value)
       }
-      return await ableTo('listen')({ onRecord: timed ? onTimed : onHeard, onError })
+      return await ableTo('listen')({ onRecord: timed ? onTimed : onHeard, onError, isFromStart })
     }
     case 'consume': {
       const { consumers, prefetch } = ask

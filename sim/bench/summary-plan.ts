@@ -116,6 +116,7 @@ export const sections: readonly Section[] = [
       'Eight processes publish 1,000 records of 100 B per second in total, and each receives all. This is the worst case without a broker, because eight peers verify and store every record',
     pairs: beside('grapevine', 'jetstream-cluster'),
   },
+  { name: 'crowd', heading: 'Thirty peers beside plain gossipsub', pairs: beside('grapevine', 'gossipsub-signed') },
 ]
 
 export function systemsOf({ pairs }: Section): string[] {

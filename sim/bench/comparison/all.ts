@@ -3,6 +3,7 @@ import type { Extent } from '../saved-results.ts'
 import type { SystemName } from '../systems/all.ts'
 import { amqpComparison, amqpWorkload } from './amqp.ts'
 import { catchUpComparison, catchUpWorkload } from './catch-up.ts'
+import { crowdComparison } from './crowd.ts'
 import { drainComparison } from './drain.ts'
 import { everydayComparisons } from './everyday.ts'
 import { fanOutComparison, fanOutWorkloads, watchedComparison, watchedWorkload } from './fan-out.ts'
@@ -62,6 +63,7 @@ function all(hops: LatencyWorkload): Comparison<string>[] {
     hopComparison(hops),
     requestComparison(hops),
     busyComparison(busyWorkload),
+    crowdComparison(),
     groupComparison(groupWorkload),
     jobsComparison(),
     sqsComparison(sqsWorkload),

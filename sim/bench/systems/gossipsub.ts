@@ -1,4 +1,4 @@
-/** Plain gossipsub over libp2p, with default settings. Every client is connected to every other client. */
+/** Plain gossipsub over libp2p, with default settings. Few clients are all connected to each other. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,6 +17,10 @@ import type { Client, Listening, System } from './system.ts'
 const topic = 'bench'
 /** How long to wait for the gossipsub heartbeats to build the mesh. */
 const settleMs = 3_000
+/** Among more than nine clients, each dials the clients this far before it, and has about as many links as a peer. */
+const strides = [1, 3, 7, 13]
+const fullMeshMax = 9
+const dialsMax = 60
 
 export const gossipsubSigned = system(true)
 export const gossipsubUnsigned = system(false)
@@ -81,12 +85,26 @@ class GossipsubUser implements Client {
     pubsub.subscribe(topic)
     writeFileSync(join(this.#folder, String(this.#number)), this.#node.getMultiaddrs().join('\n'))
     while (readdirSync(this.#folder).length < this.#of) await sleep(50)
-    for (let number = 0; number < this.#number; number++) {
-      const [address = ''] = readFileSync(join(this.#folder, String(number)), 'utf8').split('\n')
-      await this.#node.dial(multiaddr(address))
-    }
-    while (pubsub.getSubscribers(topic).length < this.#of - 1) await sleep(50)
+    const isFull = this.#of <= fullMeshMax
+    const earlier = Array.from({ length: this.#number }, (_, number) => number)
+    const dialled = isFull ? earlier : strides.map((stride) => (this.#number - stride + this.#of) % this.#of)
+    for (const number of dialled) await this.#dial(number)
+    while (pubsub.getSubscribers(topic).length < (isFull ? this.#of - 1 : strides.length)) await sleep(50)
     await sleep(settleMs)
+  }
+
+  /** Tries again, because the client may be restarting at a new address. */
+  async #dial(number: number): Promise<void> {
+    for (let triesLeft = dialsMax; ; triesLeft--) {
+      const [address = ''] = readFileSync(join(this.#folder, String(number)), 'utf8').split('\n')
+      try {
+        await this.#node.dial(multiaddr(address))
+        return
+      } catch (error) {
+        if (triesLeft === 0) throw error
+        await sleep(1_000)
+      }
+    }
   }
 
   async send(values: readonly Uint8Array[]): Promise<void> {

@@ -147,10 +147,12 @@ class GrapevineUser implements Client {
     return this.#topic.publish(value, { confirm: this.#confirm })
   }
 
-  async listen({ onRecord, onError }: Listening): Promise<void> {
+  async listen({ onRecord, onError, isFromStart }: Listening): Promise<void> {
     if (this.#use === 'catch-up' && (await this.#peer.topics()).some(({ records }) => records > 0))
       throw new Error('it has what it is to catch up with')
-    const subscription = this.#topic.subscribe({ from: this.#use === 'catch-up' ? 'earliest' : 'latest' })
+    const subscription = this.#topic.subscribe({
+      from: isFromStart || this.#use === 'catch-up' ? 'earliest' : 'latest',
+    })
     const take = async () => {
       for await (const batch of subscription.batches()) for (const { value } of batch) onRecord(value)
     }

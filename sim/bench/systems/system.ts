@@ -15,6 +15,8 @@ export interface Consuming {
 }
 
 export interface Listening {
+  /** Whether the client also wants the earlier records that the system has kept. */
+  isFromStart: boolean
   onRecord(value: Uint8Array): void
   onError(error: unknown): void
 }
