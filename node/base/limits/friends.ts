@@ -25,8 +25,11 @@ export const friendsLimits = {
   foundKeptMs: 300 * second,
   /** Changes within this time are combined into one run of the friend policy. */
   decideMs: 20,
-  /** Replaces `decideMs` for changes of presence cards in a large mesh. */
-  decideLargeMs: 500,
+  /**
+   * Replaces `decideMs` for changes of presence cards in a large mesh. A small cluster connects all its members only
+   * when none has appeared for this long.
+   */
+  decideLaterMs: 500,
   /** The time allowed for a `bye` frame to arrive before the connection is closed. */
   farewellMs: 200,
   /** The maximum number of addresses in the `join` option. A longer list is rejected. */

@@ -99,6 +99,8 @@ export class Friends implements LinkHandler {
   readonly #decideInterval: Timer
   #decideTimer: Timer | undefined
   #decideLaterTimer: Timer | undefined
+  #cardCount = 0
+  #grownAt = Number.NEGATIVE_INFINITY
   #trialAt: number
   #lostTrialAt: number
   #left: Promise<void> | undefined
@@ -452,8 +454,14 @@ export class Friends implements LinkHandler {
   /** While a large mesh starts, each card could change a successor in a ring, and cause another dial. */
   #onCardChange(): void {
     if (this.#closed || this.#left !== undefined) return
-    if (!this.#cards.isLarge) this.#decideSoon()
-    else this.#decideLaterTimer ??= this.#host.clock.after(limits.decideLargeMs, () => this.#decide())
+    if (this.#cards.size > this.#cardCount) this.#grownAt = this.#host.clock.now()
+    this.#cardCount = this.#cards.size
+    if (this.#cards.isLarge) this.#decideLater()
+    else this.#decideSoon()
+  }
+
+  #decideLater(): void {
+    this.#decideLaterTimer ??= this.#host.clock.after(limits.decideLaterMs, () => this.#decide())
   }
 
   #decide(): void {
@@ -474,7 +482,9 @@ export class Friends implements LinkHandler {
       trialDue,
       lostTrialDue,
       probes: this.#suspicions.probes,
+      isGrowing: now - this.#grownAt < limits.decideLaterMs,
     }
+    if (view.isGrowing) this.#decideLater()
     if (view.connections >= limits.connectionsMax) this.#capacityAlerts.reached('connectionsMax')
     this.#capacityAlerts.endPast()
     const effects = decide(view, now)

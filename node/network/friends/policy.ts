@@ -46,6 +46,8 @@ export interface View {
   lostTrialDue: boolean
   /** The number of further random candidates to dial, because peers were found dead. */
   probes?: number
+  /** True if a peer has just appeared, so that the cluster may turn out larger than it seems. */
+  isGrowing?: boolean
 }
 
 export interface Stranger {
@@ -148,7 +150,8 @@ class Plan {
 
   dialUntilEnough(): void {
     const mesh = this.#view.candidates.length + this.#peerFriends()
-    const target = mesh <= limits.friendsMax ? mesh : limits.friendsMin
+    const isSmall = mesh <= (this.#view.isGrowing ? limits.friendsMin : limits.friendsMax)
+    const target = isSmall ? mesh : limits.friendsMin
     for (const peer of this.#view.candidates) {
       if (this.#peerFriends() + this.#diallingPeers() >= target) break
       this.#dial(peer, 'few')

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/ports.ts'
 import type { FeedId, PeerId } from '../../base/types.ts'
-import { encodeFrame } from '../../base/wire/frame.ts'
+import { encodeFrame, type FrameOf } from '../../base/wire/frame.ts'
 import type { SignedHead } from '../../base/wire/head.ts'
 import type { FeedRange, TopicLog } from '../../storage/store/topic-log.ts'
 import type { Link } from '../host/link.ts'
@@ -11,7 +11,7 @@ export class AuthorConfirmations {
   readonly #link: Link
   readonly #clock: Clock
   /** The newest unsent confirmation of each feed whose author is not waiting for it. */
-  readonly #delayed = new Map<FeedId, Uint8Array>()
+  readonly #delayed = new Map<FeedId, FrameOf<'stored'>>()
 
   constructor(link: Link, clock: Clock) {
     this.#link = link
@@ -30,7 +30,7 @@ export class AuthorConfirmations {
 
   /** Confirms the feed up to this head. If `isPatient`, the author is not waiting, so the confirmation is delayed. */
   confirm({ feed, fields }: SignedHead, isPatient: boolean, isBusy: boolean): void {
-    const stored = encodeFrame({ type: 'stored', topic: fields.topic, feed, seq: fields.seq, isBusy })
+    const stored = { type: 'stored', topic: fields.topic, feed, seq: fields.seq, isBusy } as const
     if (isPatient) {
       // The delay lets one frame confirm several batches.
       this.#delayed.set(feed, stored)
@@ -39,11 +39,11 @@ export class AuthorConfirmations {
     this.#delayed.delete(feed)
     // Send on the next turn of the event loop, so that local subscribers get the records first. Sending takes longer
     // than reading.
-    this.#clock.after(0, () => this.#link.send(stored))
+    this.#clock.after(0, () => this.#link.send(encodeFrame(stored)))
   }
 
   sendDelayed(): void {
-    if (this.#delayed.size > 0) this.#link.sendMany([...this.#delayed.values()])
+    if (this.#delayed.size > 0) this.#link.sendMany(Array.from(this.#delayed.values(), encodeFrame))
     this.#delayed.clear()
   }
 }
