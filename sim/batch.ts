@@ -31,6 +31,17 @@ export interface RunFailure {
 const realMsUsual = 15 * 60_000
 /** A child process is replaced after this many runs, because runs get slower as its heap ages. */
 const runsPerChild = 50
+/**
+ * A run spreads its time over much code, so V8's quick compiler should start early, and its slow compiler late. Objects
+ * wait for many other peers' steps, so they die young only in a large young generation.
+ */
+const childFlags = [
+  '--invocation-count-for-maglev=50',
+  '--minimum-invocations-after-ic-update=50',
+  '--invocation-count-for-turbofan=30000',
+  '--min-semi-space-size=32',
+  '--external-memory-accounted-in-global-limit',
+]
 
 /** Runs many simulations in parallel. */
 export async function runMany(tasks: readonly Task[], options: BatchOptions = {}): Promise<(RunResult | RunFailure)[]> {
@@ -79,7 +90,8 @@ class Child {
     this.#realMsMax = realMsMax
     this.#signal = signal
     const script = fileURLToPath(new URL(`./child${extname(import.meta.url)}`, import.meta.url))
-    this.#process = fork(script, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+    const execArgv = [...childFlags, ...process.execArgv]
+    this.#process = fork(script, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'], execArgv })
   }
 
   run(task: Task, onShare: (share: number) => void): Promise<RunResult | RunFailure> {

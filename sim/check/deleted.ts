@@ -162,8 +162,8 @@ export class Deleted implements Judge {
   #apart(views: readonly PeerView[]): string[] {
     const names = new Set(views.flatMap(({ registry }) => [...registry.keys()]))
     const apart = [...names].filter((name) => {
-      const known = new Set(views.map(({ registry }) => Buffer.from(registry.get(name)?.bytes ?? []).toString('hex')))
-      return known.size > 1
+      const entries = new Set(views.map(({ registry }) => registry.get(name)))
+      return new Set(entries.values().map((entry) => Buffer.from(entry?.bytes ?? []).toString('hex'))).size > 1
     })
     return some(apart, (name) => `peers know different entries ${name}`)
   }
