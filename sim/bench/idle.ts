@@ -18,7 +18,7 @@ const openMsPerQueue = 25
  * they opened in time.
  */
 const openMsMax = 120_000
-/** The wait for caches to empty after the queues are opened. The gossip caches keep messages for two minutes. */
+/** The wait for caches to empty after the queues are opened. Gossipsub's heartbeats go on for two minutes. */
 const restMs = 150_000
 /** The measurement is long because a peer collects garbage only every minute or two, for a third of a second. */
 const measureMs = 60_000

@@ -8,10 +8,10 @@ import { paced } from '../../storage/feed/paced.ts'
 
 /**
  * After a heartbeat, pause for this multiple of its duration. The pause cannot be much longer, because heartbeats also
- * clear gossipsub's caches, which are large after many topics have been opened.
+ * repair the meshes.
  */
 const restFactor = 400
-/** How long gossipsub caches anything: message ids for two minutes, and messages for five heartbeats. */
+/** By then, gossipsub's back-offs have ended, and it has repaired its meshes. */
 const memory = { ms: 120_000, beats: 5 }
 
 export class Heartbeat {
@@ -19,7 +19,7 @@ export class Heartbeat {
   readonly #beat: () => unknown
   #activeAt: number
   #beatsSince = 0
-  /** True if everything in gossipsub's caches had expired by the last heartbeat. */
+  /** True if nothing was left to do at the last heartbeat. */
   #isDone = false
 
   constructor(clock: Pick<Clock, 'now'>, beat: () => unknown) {
@@ -36,7 +36,7 @@ export class Heartbeat {
     )
   }
 
-  /** Call this when a message is sent or received, a subscription changes, or a peer connects or disconnects. */
+  /** Call this when an RPC is received, a subscription changes, or a peer connects or disconnects. */
   onActivity(): void {
     this.#activeAt = this.#clock.now()
     this.#beatsSince = 0

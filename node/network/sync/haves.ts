@@ -25,6 +25,9 @@ interface Growth {
   number: number
 }
 
+/** Keeps a frame far below `limits.frameBytesMax`, even with the longest names. */
+const entriesPerFrame = 400
+
 export class Haves {
   readonly #options: HavesOptions
   /** The feeds whose growth some friend has not been told yet. */
@@ -73,7 +76,8 @@ export class Haves {
       this.#told.set(friend, this.#number)
       const entries = this.#newsFor(friend)
       if (entries.length === 0) continue
-      friend.link.send(encodeFrame({ type: 'have', entries }))
+      while (entries.length > 0)
+        friend.link.send(encodeFrame({ type: 'have', entries: entries.splice(0, entriesPerFrame) }))
       this.#plan()
       return
     }

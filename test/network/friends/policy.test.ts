@@ -65,6 +65,11 @@ const table: { it: string; given: Partial<View>; effects: string[] }[] = [
     effects: ['dial p0 few', 'dial p1 few', 'dial p2 few'],
   },
   {
+    it: 'while peers still appear, a small mesh is dialled only up to the minimum',
+    given: { friends: named(2, 'f').map((peer) => friend(peer)), candidates: named(3), isGrowing: true },
+    effects: ['dial p0 few', 'dial p1 few'],
+  },
+  {
     it: 'in a large mesh only up to the minimum, counting those on their way',
     given: { friends: [friend('f0' as PeerId)], candidates: named(20), dialling: new Set(named(1)) },
     effects: ['dial p1 few', 'dial p2 few'],
