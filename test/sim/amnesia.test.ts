@@ -25,6 +25,26 @@ test('a peer that forgets begins each time with the same identity and the same f
   })
 })
 
+test('a peer that forgets begins another feed if it has fetched its earlier one', async () => {
+  const world = new World({ seed: 3 })
+  await world.run(async () => {
+    const friend = world.addPeer({ carry: ['t'] })
+    const forgetful = world.addPeer({ amnesic: true, carry: ['t'], join: [friend] })
+    await friend.start()
+    const publish = async () => {
+      const peer = await forgetful.start()
+      await world.sleep(5_000)
+      return forgetful.within(() => peer.topic('t').publish('x', { confirm: 1 }))
+    }
+    const first = await publish()
+    forgetful.crash('killed')
+    forgetful.wipe()
+    const second = await publish()
+    assert.is.not(second.feed, first.feed)
+    assert.is((await friend.peer.topics()).find(({ name }) => name === 't')?.records, 2)
+  })
+})
+
 test('what a world remembers of a signature holds for these bytes and this key alone, and ends with it', async () => {
   const real = verify
   const [one, other] = [generateKeyPairSync('ed25519'), generateKeyPairSync('ed25519')]

@@ -49,7 +49,7 @@ export interface PublisherOptions {
   writesLast?: boolean
   openLog(): TopicLog | Promise<TopicLog>
   isDeleted?(): boolean
-  newWriter(): FeedWriter
+  newWriter(log: TopicLog): FeedWriter
   /** Returns a time in ms. If the current feed started at or before this time, the next batch starts a new feed. */
   feedsEndedAt?(): number
   stamp(): { time: number; tick: number }
@@ -255,7 +255,7 @@ export class Publisher implements RecordWriter {
       if (log !== this.#log || isEnded) this.#writer = undefined
       this.#log = log
       if (this.#writer === undefined) this.#options.linger?.onFeed()
-      this.#writer ??= this.#options.newWriter()
+      this.#writer ??= this.#options.newWriter(log)
       const writer = this.#writer
       const batch = body.use((raw) => writer.seal(raw, body.count, this.#options.stamp()))
       this.#sealed = batch.head.fields.seq

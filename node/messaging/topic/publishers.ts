@@ -4,6 +4,7 @@ import type { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { FeedId, PeerId, Receipt, TopicName } from '../../base/types.ts'
 import type { RecordInput } from '../../base/wire/body.ts'
+import { feedIdOf } from '../../base/wire/head.ts'
 import { commitsTopic, isOwn, passingKindOf } from '../../base/wire/topic.ts'
 import type { Deletion } from '../../cluster/registry/topics.ts'
 import { FeedWriter } from '../../storage/feed/writer.ts'
@@ -149,13 +150,16 @@ export class Publishers {
       feedsEndedAt,
       openLog: () => (registry.isDeleted(topic) ? undefined : placement.openedLog(topic)) ?? openLog(),
       isDeleted: () => registry.isDeleted(topic),
-      newWriter: () => {
+      newWriter: (log) => {
         const onFeed = (feed: FeedId) => {
           publishing.begun = publishing.begun.concat(feed).slice(-begunMax)
         }
         if (!isOwn(topic)) this.#followEarlierRuns(topic)
-        const started = Math.max(clock.now(), feedsEndedAt() + 1)
-        const writer = new FeedWriter(key, topic, started, random.bytes(8), (feed) => {
+        const nonce = random.bytes(8)
+        let started = Math.max(clock.now(), feedsEndedAt() + 1)
+        // A machine that is restored from a snapshot can repeat its time and its random bytes, and would fork its feed.
+        while (hasFeed(log, feedIdOf(key.publicKey, topic, started, nonce))) started++
+        const writer = new FeedWriter(key, topic, started, nonce, (feed) => {
           onFeed(feed)
           linger?.onFeed()
         })
@@ -193,4 +197,8 @@ export class Publishers {
     const log = placement.openedLog(topic)
     if (log?.feeds.values().some(({ author }) => author === me)) hybrid.observe({ time: log.newestTime + 1, tick: 0 })
   }
+}
+
+function hasFeed(log: TopicLog, feed: FeedId): boolean {
+  return log.feeds.has(feed) || log.newestPending(feed) !== undefined
 }
