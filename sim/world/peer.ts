@@ -5,7 +5,7 @@ import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
 import { MemoryLevel } from 'memory-level'
 import type { Lock, Ports, StateChange, StateLevel, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
-import { type Entry, openEntry } from '../../node/cluster/registry/entry.ts'
+import type { Entry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
 import type { Peer, PeerEvent, PeerOptions } from '../../node/index.ts'
 import { markPath, unsealed } from '../../node/streams.ts'
@@ -371,7 +371,7 @@ export class SimPeer {
 
   /** Opens an in-memory stand-in for LevelDB. Its data survives a kill and, unlike in LevelDB, also a power cut. */
   async #openState(run: Run): Promise<StateLevel> {
-    const fresh = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view' })
+    const fresh = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view', storeEncoding: 'view' })
     await fresh.open()
     if (this.options.ephemeral) this.#setRows([])
     this.registry.clear()
@@ -385,7 +385,8 @@ export class SimPeer {
   /** Wraps the state database so that, as in LevelDB, all writes fail on a full disk without a reserve. */
   #watched(state: StateLevel, run: Run): StateLevel {
     const isFull = () => !this.options.ephemeral && !this.disk.makeRoom()
-    const batch = (changes: StateChange[]) => {
+    const batch = (given: StateChange[]) => {
+      const changes = given.map((each) => this.world.rows.copyOf(each))
       if (run !== this.#run) return state.batch(changes)
       for (const change of changes) if (change.type === 'put') this.#onPut(change.key, change.value)
       if (isFull()) return refuse()
@@ -426,12 +427,9 @@ export class SimPeer {
     const bytes = this.options.ephemeral ? value : unsealed(key, value)
     if (bytes === undefined) return undefined
     const name = key.slice(registryPrefix.length)
-    const isSame = (known: Entry | undefined): known is Entry =>
-      known !== undefined && Buffer.compare(known.bytes, bytes) === 0
-    if (isSame(this.registry.get(name))) return undefined
-    const shared = this.world.entries.get(name)
-    const entry = isSame(shared) ? shared : openEntry(bytes)
-    this.world.entries.set(name, entry)
+    const known = this.registry.get(name)
+    if (known !== undefined && Buffer.compare(known.bytes, bytes) === 0) return undefined
+    const entry = this.world.rows.entryOf(name, bytes)
     this.registry.set(entry.name, entry)
     return entry
   }

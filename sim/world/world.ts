@@ -4,7 +4,6 @@
  */
 
 import type { Tracer } from '../../node/base/ports.ts'
-import type { Entry } from '../../node/cluster/registry/entry.ts'
 import { limits } from '../../node/index.ts'
 import { catchBackground } from '../background.ts'
 import type { Strain } from '../plan.ts'
@@ -12,6 +11,7 @@ import { SimLocks } from './locks.ts'
 import { type LinkQuality, SimNetwork } from './network.ts'
 import { type Life, SimPeer, type SimPeerOptions } from './peer.ts'
 import { Rng } from './random.ts'
+import { SharedRows } from './shared-rows.ts'
 import { rememberVerdicts } from './signatures.ts'
 import { nextTurn, VirtualTime } from './time.ts'
 import { replaceImportedTimers } from './timers.ts'
@@ -45,8 +45,7 @@ export class World {
   readonly network: SimNetwork
   readonly peers: SimPeer[] = []
   readonly trace = new Trace()
-  /** The registry entry of each name that a peer has saved last. The peers share it, which saves memory. */
-  readonly entries = new Map<string, Entry>()
+  readonly rows = new SharedRows()
   readonly seed: number | string
   readonly strain: Strain
   readonly endpoints: Endpoints

@@ -36,7 +36,8 @@ type Level = ClassicLevel<string, Uint8Array>
 export async function openState(folder: string | null, clock?: Clock): Promise<StateLevel> {
   if (folder === null) {
     const { MemoryLevel } = await import('memory-level')
-    const memory = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view' })
+    // As a `Buffer`, each key would keep a pool of 64 KiB alive.
+    const memory = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view', storeEncoding: 'view' })
     await memory.open()
     return withClosedError(memory as unknown as StateLevel)
   }
