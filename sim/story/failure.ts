@@ -24,7 +24,7 @@ export class SimulationFailed extends Error {
       messageOf(cause),
       '',
       `Seed ${inspect(seed)} fails${note === undefined ? '.' : ` ${note}`}`,
-      'To repeat the run, remove `runs`, and pass these options to simulate():',
+      'To repeat the run, pass these options to simulate(), without `runs`:',
       '',
       optionsOf(failure).replace(/^/gm, '  '),
       ...(report === undefined ? [] : ['', `The report is in ${report}`]),

@@ -3,7 +3,7 @@
  * faults play, so one list covers several calls of `playFaults()`.
  */
 import { invalidOption } from '../../node/base/validate.ts'
-import { drawFaults } from '../fault/draw.ts'
+import { drawFaults, type Span } from '../fault/draw.ts'
 import { type FaultEvent, type FaultKind, faults, kindsWith } from '../fault/kinds.ts'
 import type { SimPeer } from '../world/peer.ts'
 import { Rng } from '../world/random.ts'
@@ -36,6 +36,11 @@ const faultsMax = 16
  */
 const logarithmicShare = 0.75
 const earliestMs = 50
+/**
+ * A job moves to another worker only after some seconds of silence, and the first worker then still runs it. So some
+ * seeds have one long outage instead, which no crash cuts short.
+ */
+const outage = { share: 0.4, kinds: ['pause', 'pause', 'pause', 'partition'], msMin: 9_000, msMax: 15_000 } as const
 /** The numbers above are for this time. A longer time gets more faults, by the square root. */
 export const usualFaultsMs = 20_000
 
@@ -82,11 +87,20 @@ export class StoryFaults {
     const isLogarithmic = random.chance(logarithmicShare) && forMs > earliestMs
     const timeOf = (at: number) => (isLogarithmic ? Math.floor(earliestMs * (forMs / earliestMs) ** (at / forMs)) : at)
     const span = { names: peers.map(({ name }) => name), safetyMs: forMs, warmUpMs: 0, count }
-    return drawFaults(seed, kinds ?? usualKinds, span)
+    return (drawOutage(seed, kinds ?? usualKinds, span) ?? drawFaults(seed, kinds ?? usualKinds, span))
       .filter((event) => kinds !== undefined || !erasesMemory(event, peers))
       .map((event) => ({ ...event, at: this.playedMs + Math.min(timeOf(event.at), forMs - 1) }))
       .sort((a, b) => a.at - b.at)
   }
+}
+
+function drawOutage(seed: string, wanted: readonly FaultKind[], span: Span): FaultEvent[] | undefined {
+  const random = new Rng(`${seed}/outage`)
+  const kinds = outage.kinds.filter((kind) => wanted.includes(kind))
+  if (kinds.length === 0 || span.safetyMs < outage.msMax || !random.chance(outage.share)) return undefined
+  const forMs = random.int(outage.msMin, outage.msMax)
+  const [event] = drawFaults(seed, kinds, { ...span, count: 1 })
+  return event && [{ ...event, at: random.int(0, span.safetyMs - forMs), forMs }]
 }
 
 export function isList(choice: FaultChoice | undefined): choice is readonly FaultEvent[] {

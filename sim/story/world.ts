@@ -1,5 +1,5 @@
 /** The simulated world of a test. All times are virtual milliseconds. */
-import { checkFunction, invalidArgument, invalidOption } from '../../node/base/validate.ts'
+import { checkFunction, checkObject, invalidArgument, invalidOption } from '../../node/base/validate.ts'
 import { Faults } from '../fault/faults.ts'
 import { beginFault, type FaultEvent } from '../fault/kinds.ts'
 import { SimulatedMachines } from '../fault/machines.ts'
@@ -29,6 +29,7 @@ interface Parts {
 }
 
 const friendsWanted = 3
+const fixedOptions = ['data', 'listen', 'join', 'discover']
 const usualWaitMs = 60_000
 /** Only during a wait of this length do idle peers poll less often. */
 const longWaitMs = 600_000
@@ -79,6 +80,8 @@ export class SimulatedWorld<N extends number = number> {
 
   /** Starts another peer, which joins its cluster through up to three running peers. */
   async addPeer({ cluster, ...options }: SimulatedPeerOptions = {}): Promise<SimulatedPeer> {
+    const fixed = fixedOptions.find((name) => name in options)
+    if (fixed !== undefined) throw invalidOption(fixed, 'has no effect, because the simulator sets it: remove it')
     if (this.#clusters.has(options.name ?? `p${this.#all.length}`))
       throw invalidOption('name', 'is the name of another peer: give each peer its own')
     const join = this.#world.peers
@@ -96,7 +99,8 @@ export class SimulatedWorld<N extends number = number> {
     return peer
   }
 
-  sleep(ms: number): Promise<void> {
+  async sleep(ms: number): Promise<void> {
+    checkMs('ms', ms)
     this.#parts.limit.allow(ms)
     return this.#hurried(this.#world.sleep(ms), ms)
   }
@@ -109,10 +113,9 @@ export class SimulatedWorld<N extends number = number> {
    * Waits until `condition` is truthy. Checks every 50 ms, and every second after the first minute. After `withinMs`
    * (default 60,000), rejects with an error that includes `what`.
    */
-  async until(
-    condition: () => unknown,
-    { withinMs = usualWaitMs, what = String(condition) }: { withinMs?: number; what?: string } = {},
-  ): Promise<void> {
+  async until(condition: () => unknown, options: { withinMs?: number; what?: string } = {}): Promise<void> {
+    const withinMs = withinMsOf(options)
+    const { what = String(condition) } = options
     checkFunction('condition', condition)
     if (withinMs > usualWaitMs) this.#parts.limit.allow(withinMs)
     const isTrue = async () => Boolean(await condition())
@@ -132,7 +135,9 @@ export class SimulatedWorld<N extends number = number> {
    * that they stopped run again and are connected. Programs restart with their peers. Meanwhile, a call from the story
    * to a peer can fail with `ProcessDied`, or wait for the end of a pause.
    */
-  async playFaults({ forMs = usualFaultsMs }: { forMs?: number } = {}): Promise<void> {
+  async playFaults(options: { forMs?: number } = {}): Promise<void> {
+    checkObject('options', options)
+    const { forMs = usualFaultsMs } = options
     if (!Number.isSafeInteger(forMs) || forMs < 1) throw invalidArgument('forMs', forMs, 'a whole number of ms from 1')
     if (this.#isPlaying || this.#world.time.current() !== undefined)
       throw new Error('playFaults() was called from a program, or twice at once: await each call in the story')
@@ -188,7 +193,8 @@ export class SimulatedWorld<N extends number = number> {
    * Resolves when every running peer is connected to three peers, or to all other running peers of its cluster.
    * Rejects after `withinMs` (default 60,000).
    */
-  async connected({ withinMs = 60_000 } = {}): Promise<void> {
+  async connected(options: { withinMs?: number } = {}): Promise<void> {
+    const withinMs = withinMsOf(options)
     const enoughIn = ({ length }: readonly SimulatedPeer[]) => Math.min(friendsWanted, length - 1)
     const clusters = [...Map.groupBy(this.#running(), ({ name }) => this.#clusters.get(name)).values()]
     const enough = enoughIn(clusters[0] ?? [])
@@ -201,7 +207,8 @@ export class SimulatedWorld<N extends number = number> {
   }
 
   /** Resolves when, for each topic, all peers that store it have held the same number of records for two seconds. */
-  async converged({ withinMs = 60_000 } = {}): Promise<void> {
+  async converged(options: { withinMs?: number } = {}): Promise<void> {
+    const withinMs = withinMsOf(options)
     const end = this.now + withinMs
     let told = ''
     for (let since = this.now, before = ''; ; await this.sleep(100)) {
@@ -235,4 +242,15 @@ export class SimulatedWorld<N extends number = number> {
   #running(): SimulatedPeer[] {
     return this.#all.filter((peer) => peer.running)
   }
+}
+
+function withinMsOf(options: { withinMs?: number }): number {
+  checkObject('options', options)
+  const { withinMs = usualWaitMs } = options
+  checkMs('withinMs', withinMs)
+  return withinMs
+}
+
+function checkMs(name: string, ms: number): void {
+  if (typeof ms !== 'number' || !(ms >= 0)) throw invalidArgument(name, ms, 'a number of ms from 0')
 }

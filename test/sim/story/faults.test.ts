@@ -109,6 +109,28 @@ test(
   slow,
 )
 
+test(
+  'a worker that overwrites newer results after a long pause is caught with the default faults',
+  async () => {
+    const { faults } = await failureOf(
+      simulate({ runs: 20 }, async (world) => {
+        const written: number[] = []
+        for (let at = 0; at < 40; at++) await world.peers[0].queue('states', { fifo: true }).send(at, { groupId: 'g' })
+        const write = async ({ value }) => {
+          await sleep(400)
+          written.push(value)
+        }
+        for (const peer of world.peers) peer.run((inside) => inside.queue('states').work(write))
+        await world.playFaults()
+        if (written.some((value, at) => value < written[at - 1])) throw new RangeError('went back')
+      }),
+    )
+    assert.is(faults.length, 1)
+    assert.ok(faults[0].forMs >= 5_000)
+  },
+  slow,
+)
+
 test('shrinking keeps the failure, and does not turn to another that needs fewer faults', async () => {
   const failure = await failureOf(
     simulate({ peers: 1, faults: ['kill'] }, async (world) => {

@@ -19,6 +19,7 @@ test('an invalid option is refused before the story runs', async ({ dir }) => {
     [{ peers: 0 }, 'at least one peer'],
     [{ peers: [] }, 'at least one peer'],
     [{ peers: [{ name: 'a' }, { name: 'a' }] }, 'another peer'],
+    [{ peers: [{ data: '/x' }] }, 'has no effect'],
     [{ runs: 1.5 }, 'a whole number'],
     [{ runs: 2, seed: 'text' }, 'is a number'],
     [{ faults: true }, 'a list of kinds'],
@@ -41,6 +42,18 @@ test('an invalid option is refused before the story runs', async ({ dir }) => {
     assert.match(message, words, message)
   }
 })
+
+test('a wait with a wrong argument is refused, and does not end at once', () =>
+  simulate({ peers: 1 }, async (world) => {
+    const sleeps = ['1h', undefined, Number.NaN, -5].map((ms) => () => world.sleep(ms))
+    const others = [
+      () => world.playFaults(5_000),
+      () => world.until(() => true, 5_000),
+      () => world.until(() => true, { withinMs: '5s' }),
+      () => world.converged(5_000),
+    ]
+    for (const wait of [...sleeps, ...others]) assert.is((await refusal(wait())).code, 'InvalidOption', String(wait))
+  }))
 
 test('the start is a date, a text or a number', async () => {
   const ms = Date.UTC(2031, 4, 6)
