@@ -1,13 +1,13 @@
 /**
  * Measures what one peer costs in simulated meshes of growing size. See docs/reference/performance.md, "Large meshes".
  *
- *   node --expose-gc --max-old-space-size=9000 --max-semi-space-size=128 \
+ *   node --expose-gc --max-old-space-size=9000 --max-semi-space-size=128 --heap-growing-percent=20 \
  *     --external-memory-accounted-in-global-limit sim/bench/large-mesh.ts [PEERS...]
  *
  * Without the last option, the buffers of 1,000 peers make V8 spend most of its time on garbage collection.
  */
 import { World } from '../world/world.ts'
-import { Crowd } from './large-mesh/crowd.ts'
+import { Crowd, processorMs } from './large-mesh/crowd.ts'
 import { measureDelivery } from './large-mesh/delivery.ts'
 import { measureIdle } from './large-mesh/idle.ts'
 
@@ -25,6 +25,7 @@ for (const size of sizes) {
     report({ ...idle, memoryMB: (usedBytes() - bytesBefore) / size / 1e6 })
     report(await measureDelivery(crowd))
     report({ deathNoticedSeconds: await crowd.cutPowerOfOne() })
+    report({ processorSeconds: processorMs() / 1_000, peakGB: process.resourceUsage().maxRSS / 1e6 })
   })
 }
 
@@ -36,6 +37,8 @@ if (growth > 2) {
 
 function usedBytes(): number {
   if (globalThis.gc === undefined) throw new Error('Run this benchmark with node --expose-gc.')
+  globalThis.gc()
+  // V8 frees the buffers of a collection in the background, and waits for that only at the next collection.
   globalThis.gc()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers
