@@ -52,7 +52,7 @@ function textOf(
   const work = [...groups.values()].map(({ group, holder, attempts, done }) => [
     group === '_queue' ? 'the queue' : group,
     holder === undefined ? '-' : nameOf(holder),
-    done ? 'acknowledged' : attempts === 0 ? 'not delivered yet' : `delivered ${attempts} times, not acknowledged`,
+    done ? 'acknowledged' : attempts === 0 ? 'not delivered yet' : `delivery ${attempts} is not acknowledged`,
   ])
   const parts = [`${head}\n`, spreadText(sights, nameOf)]
   if (work.length > 0) parts.push(table(['GROUP', 'HOLDER', 'WORK'], work))

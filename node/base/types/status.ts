@@ -220,7 +220,7 @@ export interface RecordStanding {
 
 /**
  * How a record came to a peer. `pushed`: from its publisher. `forwarded`: from a friend, unrequested. `fetched`: after
- * a friend had announced it. `repaired`: after a comparison with a friend, as after a network partition.
+ * a friend had announced it, or by a new replica. `repaired`: after its usual path had failed.
  */
 export type Way = 'pushed' | 'forwarded' | 'fetched' | 'repaired'
 

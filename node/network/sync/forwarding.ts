@@ -86,8 +86,9 @@ export class Forwarding {
   /** Takes the last batch of a commit, whose signature has been verified. */
   onStored({ batch: { head, body }, source, way }: Arrival): void {
     if (isLogTopic(head.fields.topic)) return
-    // No gossip has brought this batch, but our children wait for it.
-    if (way === 'repaired' && this.#trees.has(head.feed)) this.forward({ head, body, source, reach: 'mesh' })
+    // If no gossip has brought this batch, our children still wait for it.
+    if ((way === 'repaired' || way === 'fetched') && this.#trees.has(head.feed))
+      this.forward({ head, body, source, reach: 'mesh' })
     // A batch that its author has pushed to all carriers needs no report.
     if (way !== 'pushed' || this.hasForwarded(head)) this.#haves.onGrown(head)
   }

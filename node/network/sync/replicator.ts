@@ -3,7 +3,7 @@
 import { sleep } from '../../base/async.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, Tracer } from '../../base/ports.ts'
-import type { FeedId, PeerId, TopicName } from '../../base/types.ts'
+import type { FeedId, PeerId, TopicName, Way } from '../../base/types.ts'
 import type { FrameOf, FrontierEntry } from '../../base/wire/frame.ts'
 import type { Batch } from '../../base/wire/head.ts'
 import type { ForkProof } from '../../storage/feed/chain.ts'
@@ -47,6 +47,8 @@ export class Replicator {
    */
   readonly #rejected = new Set<TopicName>()
   #turn: Promise<void> | undefined
+  /** Batches up to this time were not lost on their way, because the publisher did not know of the new replica. */
+  readonly #newUntil = new WeakMap<TopicLog, number>()
   readonly #rewinds = new WeakMap<TopicLog, number>()
 
   constructor(options: ReplicatorOptions) {
@@ -76,10 +78,9 @@ export class Replicator {
       knownHead: (feed, seq) => pendingHeads.find(feed, seq)?.head,
       onBatch: (topic, batch, source, mayBegin) => {
         const log = holdings.get(topic)?.log
-        const { feed, fields } = batch.head
-        const way = pendingHeads.find(feed, fields.seq) === undefined ? 'repaired' : 'fetched'
         options.tracer?.received?.(batch.head, source)
-        if (log !== undefined) this.#ingest.offer(log, { batch, source, mayBegin, isPatient: false, way })
+        if (log === undefined) return
+        this.#ingest.offer(log, { batch, source, mayBegin, isPatient: false, way: this.#wayOf(log, batch) })
       },
     })
     this.#repair = new Repair({
@@ -122,6 +123,16 @@ export class Replicator {
   /** Fetches the feed up to batch `last`, apart from the newest batches whose bodies have come by gossip. */
   onOffer(peer: PeerId, topic: TopicName, feed: FeedId, last: number): void {
     this.#offer(peer, topic, { feed, base: 1, last: this.#lastLacking(feed, last) })
+  }
+
+  /** Call this when the peer begins to carry the log's topic. */
+  onCarry(log: TopicLog): void {
+    if (log.feeds.size === 0) this.#newUntil.set(log, this.#options.clock.now() + limits.gossipCalmMs)
+  }
+
+  #wayOf(log: TopicLog, { head: { feed, fields } }: Batch): Way {
+    const isMissed = fields.time > (this.#newUntil.get(log) ?? 0)
+    return isMissed && this.#options.pendingHeads.find(feed, fields.seq) === undefined ? 'repaired' : 'fetched'
   }
 
   #lastLacking(feed: FeedId, last: number): number {

@@ -140,6 +140,7 @@ export class Sync {
   /** Makes this peer a carrier of the topic: it fetches and forwards every batch that is published to the topic. */
   carry(log: TopicLog): void {
     this.#holdings.hold(log, 'carry')
+    this.#replicator.onCarry(log)
     this.#friends.compare(log.topic)
     this.#broadcast.gossip.subscribe(log.topic)
   }

@@ -22,6 +22,13 @@ export function showSummary(): void {
   fill('h-delivery', drawHistogram(histograms.deliveryMs, 'var(--vine)'))
   fill('h-copies', drawHistogram(histograms.copies, 'var(--grape)'))
   fill('h-hops', drawHistogram(histograms.hops, 'var(--blue)'))
+  // Only topics have these figures.
+  if (
+    Object.values(histograms)
+      .flat()
+      .every(({ count }) => count === 0)
+  )
+    element('histograms').remove()
   fill('again', data.again && ['Again: ', tag('code', {}, data.again)])
   fill('foot', footnotes().join(' '))
 }

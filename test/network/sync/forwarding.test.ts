@@ -96,4 +96,13 @@ test('small records that overtake a large one wait for it, and do not cross the 
     assert.equal([ways.get(11), ways.get(12)], ['fetched', 'forwarded'])
   }))
 
+test('a new replica has fetched the earlier records of its topic, and has not repaired them', () =>
+  inDiamond(async ({ world, reader, author }) => {
+    const { feed } = await author.within(() => author.peer.topic('news').publish(1))
+    const late = await world.addPeer({ carry: ['news'], join: [reader] }).start()
+    await world.sleep(3_000)
+    const sights = await reader.within(() => reader.peer.why(`${feed}/0`))
+    assert.is(sights.find(({ peer }) => peer === late.id)?.way, 'fetched')
+  }))
+
 test.run()
