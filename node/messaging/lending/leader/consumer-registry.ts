@@ -180,8 +180,9 @@ export class ConsumerRegistry {
     logs.friends.reach(peer)
     const since = this.#absentSince.get(peer) ?? steadyNow
     absentSince.set(peer, since)
-    // The first dial after a start can fail although the peer runs.
-    const hasFailed = logs.silentMs(peer) !== undefined && logs.friends.isUnreachable(peer)
+    // A failed dial counts only soon after the peer was heard. Otherwise it may date from a start or a partition.
+    const wasJustHeard = (logs.silentMs(peer) ?? Number.POSITIVE_INFINITY) < limits.logLeaseMs
+    const hasFailed = wasJustHeard && logs.friends.isUnreachable(peer)
     return hasFailed || steadyNow - since >= limits.logHeardMs
   }
 }
