@@ -78,17 +78,24 @@ export class Recovery {
    * with `NoMajority` if a recovery fails.
    */
   async recover(entry: LogEntry, isDryRun: boolean): Promise<RecoveredPartition[]> {
-    const { entries, members, waits } = this.#options
+    const { me, entries, members, waits } = this.#options
     await members.triedAll()
     const recoverOne = async (topic: TopicName, partition: number): Promise<RecoveredPartition[]> => {
       const peer = this.#recovererOf(topic)
       let isAnswered = false
-      const answer = this.#ask(peer, topic, isDryRun ? 'dry-run' : 'force').finally(() => {
+      const asking = new AbortController()
+      const answer = this.#ask(peer, topic, isDryRun ? 'dry-run' : 'force', [], asking.signal).finally(() => {
         isAnswered = true
       })
       answer.catch(awaitedElsewhere)
       // The other peer may wait a long time for the records of a partition that was deleted meanwhile.
-      await waits.until(() => isAnswered || entries.isDeleted(entry), limits.logRecoverMs)
+      const hasDied = () => !isAnswered && peer !== me && members.cardOf(peer) === undefined
+      await waits.until(() => isAnswered || hasDied() || entries.isDeleted(entry), limits.logRecoverMs)
+      // A dead peer is chosen until its card expires. It must not get the request when it returns.
+      if (hasDied() && !waits.isClosed) {
+        asking.abort()
+        return recoverOne(topic, partition)
+      }
       // The coordinator deletes a superseded log as soon as it is recovered.
       const hasSucceeded = isAnswered && (await answer)?.stuck !== undefined
       if (entries.isDeleted(entry) && !hasSucceeded)
@@ -117,10 +124,18 @@ export class Recovery {
     return presence.ranked(topic, peers)[0] ?? me
   }
 
-  #ask(peer: PeerId, topic: TopicName, mode: Mode, lost: PeerId[] = []): Promise<Outcome | undefined> {
+  #ask(
+    peer: PeerId,
+    topic: TopicName,
+    mode: Mode,
+    lost: PeerId[] = [],
+    cancel?: AbortSignal,
+  ): Promise<Outcome | undefined> {
     const { me, calls, clock } = this.#options
     const request = { topic, mode, caller: me, lost }
-    return within(clock, limits.logRecoverMs, (signal) => calls.call(peer, recoverCalls, request, signal))
+    return within(clock, limits.logRecoverMs, (timeout) =>
+      calls.call(peer, recoverCalls, request, cancel ? AbortSignal.any([timeout, cancel]) : timeout),
+    )
   }
 
   /**
