@@ -131,10 +131,11 @@ export class Comparison {
       const sent = this.#sentPrints.get(topic)
       if (mine === undefined) continue
       // A friend without the topic needs no new print. It asks when it takes the topic up.
-      if (sent !== undefined && !this.holds(topic)) continue
+      if (sent !== undefined && this.hasEverAnswered(topic) && !this.holds(topic)) continue
       if (sent === undefined || !sameBytes(sent, mine)) changed.push(topic)
       // Send the frontier, because the friend may see no reason to react to an unchanged print.
-      else if (this.#isLongAgo(this.#frontierSentAt.get(topic)) && !this.isLevel(topic)) this.#sendFrontier(topic)
+      else if (this.#isLongAgo(this.#frontierSentAt.get(topic)) && this.holds(topic) && !this.isLevel(topic))
+        this.#sendFrontier(topic)
     }
     this.#sendPrints(changed, {})
   }
