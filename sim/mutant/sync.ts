@@ -60,7 +60,7 @@ export const syncMutants: Mutant[] = [
   {
     name: 'reuse-a-sequence-number',
     file: 'node/messaging/topic/publishers.ts',
-    find: 'const writer = new FeedWriter(key, topic, started, random.bytes(8), ',
+    find: 'const writer = new FeedWriter(key, topic, started, nonce, ',
     replace: 'const writer = new FeedWriter(key, topic, 1, new Uint8Array(8), ',
     breaks: 'G6',
     why: 'a restart goes on with the feed of before, from number 1',

@@ -288,7 +288,10 @@ story('the barrier adds no round trip to a publish of a busy peer', async (mesh)
     for (let n = 0; n < 20; n++) await on(hosts[2], send)
     return Math.floor((world.time.elapsed() - began) / 20 / 100)
   }
-  const direct = await roundTripsOf((peer) => peer.queue('billing').send(1))
+  const send = (peer) => peer.queue('billing').send(1)
+  // The queue's leader moves to a busy sender, which must not happen between the two measurements.
+  for (let n = 0; n < 60; n++) await on(hosts[2], send)
+  const direct = await roundTripsOf(send)
   assert.is(await roundTripsOf(() => exchange.publish(1)), direct)
 })
 
