@@ -3,7 +3,7 @@
  * topic. See docs/internals/topics.md, "Subscriptions".
  */
 
-import { Serial } from '../../base/async.ts'
+import { raceSignal, Serial } from '../../base/async.ts'
 import { GrapevineError } from '../../base/errors.ts'
 import { limits } from '../../base/limits.ts'
 import type { Clock, StateDb, Timer } from '../../base/ports.ts'
@@ -74,7 +74,7 @@ export class NamedCursor {
   #shareTimer: Timer | undefined
   #controlLog: CursorLogReader | undefined
   #isClosed = false
-  #isDiscarded = false
+  readonly #discarded = new AbortController()
   #hasShareFailed = false
   /** Whether the state database may have the key that marks unshared acknowledgements. */
   #mayBeMarked = true
@@ -185,13 +185,20 @@ export class NamedCursor {
       this.#shareSoon()
       return saved
     }
-    const shared = this.#shares.share(() => this.#shareChanges('confirmed'))
+    const shared = this.#shares.share(() => this.#shareConfirmed())
     if (this.#confirming?.saved === saved && this.#confirming.shared === shared) return this.#confirming.both
     const both = Promise.all([saved, shared]).then(() => undefined)
     // An application that does not await its acknowledgements must not end because another peer is away.
     both.catch(awaitedElsewhere)
     this.#confirming = { saved, shared, both }
     return both
+  }
+
+  /** No peer confirms the cursor of a deleted subscription, so a deletion ends the wait. */
+  #shareConfirmed(): Promise<void> {
+    return raceSignal(this.#shareChanges('confirmed'), this.#discarded.signal).catch((error) => {
+      if (!this.#isDiscarded) throw error
+    })
   }
 
   /** The number of acknowledgements so far if any acknowledgement is deferred, and undefined otherwise. */
@@ -251,7 +258,7 @@ export class NamedCursor {
 
   /** Stops all saving and sharing. Call it when the topic or the subscription has been deleted. */
   discard(): void {
-    this.#isDiscarded = true
+    this.#discarded.abort()
     this.#shareTimer?.cancel()
   }
 
@@ -355,6 +362,10 @@ export class NamedCursor {
     if (!isNew && this.cursor.starts === starts) return
     this.#options.clock.tasks.run('save a cursor', this.save(), diskErrors)
     this.#onMerged?.()
+  }
+
+  get #isDiscarded(): boolean {
+    return this.#discarded.signal.aborted
   }
 
   get #deletedAt(): number {
