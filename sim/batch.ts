@@ -3,6 +3,7 @@
  * child runs only one simulation at a time.
  */
 import { type ChildProcess, fork } from 'node:child_process'
+import { getCompileCacheDir } from 'node:module'
 import { availableParallelism } from 'node:os'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -91,7 +92,8 @@ class Child {
     this.#signal = signal
     const script = fileURLToPath(new URL(`./child${extname(import.meta.url)}`, import.meta.url))
     const execArgv = [...childFlags, ...process.execArgv]
-    this.#process = fork(script, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'], execArgv })
+    const env = { NODE_COMPILE_CACHE: getCompileCacheDir(), ...process.env }
+    this.#process = fork(script, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'], execArgv, env })
   }
 
   run(task: Task, onShare: (share: number) => void): Promise<RunResult | RunFailure> {

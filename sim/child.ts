@@ -1,4 +1,5 @@
 /** A child process that runs simulations, one at a time, for its parent (`batch.ts`). */
+import { flushCompileCache } from 'node:module'
 import { drawPlan } from './draw.ts'
 import type { Plan, Wish } from './plan.ts'
 import { type RunResult, runPlan } from './run.ts'
@@ -10,6 +11,9 @@ export type Answer =
   | { type: 'failed'; text: string }
 
 const tell = (answer: Answer) => process.send?.(answer)
+
+// Node writes the cache at a normal exit, but the parent kills this process.
+flushCompileCache()
 
 process.on('message', (task: Task) => {
   const plan = 'plan' in task ? task.plan : drawPlan(task.seed, task.wish)
