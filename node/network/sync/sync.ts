@@ -3,9 +3,8 @@
  *
  * The module owns the protocol `/grapevine/sync/1`, with one stream for each linked friend, and the cluster's gossipsub
  * topics. `broadcast` sends new batches, `forwarding` passes them on, `comparison` finds missing batches, `replicator`
- * fetches and stores them, and `serve` answers friends' requests.
- * Only verified batches reach a log (G6), and every buffer that a
- * friend can fill is bounded (G5). See docs/internals/store.md, "Replication".
+ * fetches and stores them, and `serve` answers friends' requests. Only verified batches reach a log (G6), and every
+ * buffer that a friend can fill is bounded (G5). See docs/internals/store.md, "Replication".
  */
 
 import { limits } from '../../base/limits.ts'
