@@ -8,6 +8,8 @@
 const idleAfterMs = 5_000
 /** Below `limits.logHeardMs`, so that no replica falls silent. */
 const idlePollMs = 2_000
+/** A leader would take a longer gap between its ticks for a pause of its process, and commit a batch. */
+const slowdownMax = 5
 
 export interface IdleOptions {
   now(): number
@@ -36,7 +38,7 @@ export class Idleness {
   /** Returns the time until the next call of a timer that polls every `everyMs`. */
   pauseMsOf(everyMs: number): number {
     if (!this.#isIdle && this.#options.now() - this.#activeAt >= idleAfterMs) this.#look()
-    return this.#isIdle ? Math.max(everyMs, idlePollMs) : everyMs
+    return this.#isIdle ? Math.max(everyMs, Math.min(idlePollMs, slowdownMax * everyMs)) : everyMs
   }
 
   #look(): void {

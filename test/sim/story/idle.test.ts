@@ -25,6 +25,21 @@ test('a long idle wait takes far fewer steps, unless a peer is down', async () =
   })
 })
 
+test('an idle world with a waiting worker writes no batch', async () => {
+  const world = new World({ seed: 1 })
+  await world.run(async () => {
+    for (let at = 0; at < 3; at++) await world.addPeer({ join: [...world.peers] }).start()
+    const [host] = world.peers
+    host.within(() => host.peer.queue('jobs').work(() => undefined))
+    await world.sleep(2 * minute)
+    const logBytes = () =>
+      host.disk.paths().reduce((sum, path) => sum + (path.endsWith('.seg') ? host.disk.contentOf(path).end : 0), 0)
+    const before = logBytes()
+    await world.hurry(world.sleep(3 * minute))
+    assert.is(logBytes(), before)
+  })
+})
+
 test(
   'schedules, delays and consumers work on time through an idle half hour, and no peer notices anything',
   () =>
