@@ -3,7 +3,6 @@
 import * as relayLibrary from '@libp2p/circuit-relay-v2'
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 import { plaintext } from '@libp2p/plaintext'
-import { MemoryLevel } from 'memory-level'
 import type { Lock, Ports, StateChange, StateLevel, Timers, Tracer, WideArea } from '../../node/base/ports.ts'
 import type { Entry } from '../../node/cluster/registry/entry.ts'
 import { createPeerOn } from '../../node/create.ts'
@@ -12,6 +11,7 @@ import { markPath, unsealed } from '../../node/streams.ts'
 import { background } from '../background.ts'
 import { SimDisk } from './disk.ts'
 import { Rng } from './random.ts'
+import { sharingLevel } from './shared-rows.ts'
 import { damaged, type StateDamage, type StateRow, type Undo, undosMax } from './state.ts'
 import { type Actor, epoch } from './time.ts'
 import { simulatedWeb } from './web.ts'
@@ -371,7 +371,7 @@ export class SimPeer {
 
   /** Opens an in-memory stand-in for LevelDB. Its data survives a kill and, unlike in LevelDB, also a power cut. */
   async #openState(run: Run): Promise<StateLevel> {
-    const fresh = new MemoryLevel<string, Uint8Array>({ valueEncoding: 'view', storeEncoding: 'view' })
+    const fresh = sharingLevel()
     await fresh.open()
     if (this.options.ephemeral) this.#setRows([])
     this.registry.clear()
@@ -410,11 +410,14 @@ export class SimPeer {
   }
 
   #store(changes: readonly StateChange[]): void {
-    if (this.#undos.push(changes.map(({ key }) => [key, this.#rows.get(key)])) > undosMax) this.#undos.shift()
+    const undo: Undo = []
     for (const change of changes) {
+      const before = this.#rows.get(change.key)
       if (change.type === 'put') this.#rows.set(change.key, change.value)
       else this.#rows.delete(change.key)
+      if (this.#rows.get(change.key) !== before) undo.push([change.key, before])
     }
+    if (this.#undos.push(undo) > undosMax) this.#undos.shift()
   }
 
   #onPut(key: string, value: Uint8Array): void {
