@@ -301,7 +301,10 @@ export class Broker {
   /** Makes a queue count towards the quota before its first message. */
   declareQueue(queue: TopicName): void {
     if (this.catalog.has(queue)) return
-    const declaring = this.catalog.changeRules(queue, (own) => own ?? {})
+    const { queues } = this.#parts
+    // A topic with a queue's settings and no log looks like a queue of an earlier release, whose import empties it.
+    const hasTopic = queues.topicEndOf(queue) !== undefined
+    const declaring = hasTopic ? queues.create(queue) : this.catalog.changeRules(queue, (own) => own ?? {})
     this.clock.tasks.run('declare a queue', declaring, operatingErrors)
   }
 

@@ -60,7 +60,6 @@ test('a new queue takes no name that is in use, and its deletion spares a topic 
 
   await peer.topic('grouped').publish(1)
   await onQueue('configure', 'grouped', { change: { maxLength: 3 } })
-  // A user's binding gives the queue settings, but no log.
   await peer.exchange('all', { type: 'fanout' })
   await post('ann', 'exchange/bind', { exchange: 'all', to: 'queue', name: 'records' })
   await until(async () => (await queueNamesOf(peer)).includes('records'))
@@ -68,6 +67,19 @@ test('a new queue takes no name that is in use, and its deletion spares a topic 
   assert.equal(await queueNamesOf(peer), ['fresh', 'jobs', 'short'])
   assert.is((await peer.groups('grouped'))[0]?.lag, 1)
   assert.is((await peer.topics()).find(({ name }) => name === 'records')?.records, 1)
+})
+
+test("a user's binding for a queue with the name of a topic leaves the topic its records", async ({ use }) => {
+  const { peer, call, post } = await open(use)
+  const recordsOfTopic = async () => (await peer.topics()).find(({ name }) => name === 'records')?.records
+  await peer.topic('records').publish(1)
+  await peer.exchange('all', { type: 'fanout' })
+  await post('ann', 'exchange/bind', { exchange: 'all', to: 'queue', name: 'records' })
+  await until(async () => (await queueNamesOf(peer)).includes('records'))
+  assert.equal(await valuesIn(peer.queue('records')), [1])
+  assert.is(await recordsOfTopic(), 1)
+  await call('queue/delete', { queue: 'records' })
+  assert.is(await recordsOfTopic(), 1)
 })
 
 test('a move stops at a full destination, also if two moves run at once', async ({ use }) => {
