@@ -302,7 +302,7 @@ export class Broker {
   declareQueue(queue: TopicName): void {
     if (this.catalog.has(queue)) return
     const { queues } = this.#parts
-    // A topic with a queue's settings and no log looks like a queue of an earlier release, whose import empties it.
+    // The log must come first, because the import moves a topic's records into a queue that has only settings.
     const hasTopic = queues.topicEndOf(queue) !== undefined
     const declaring = hasTopic ? queues.create(queue) : this.catalog.changeRules(queue, (own) => own ?? {})
     this.clock.tasks.run('declare a queue', declaring, operatingErrors)
